@@ -1,13 +1,11 @@
 package records
 
 import (
-	"bytes"
 	"cmp"
-	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -43,6 +41,10 @@ type Refusal struct {
 	Final  bool // offering it again will not help
 }
 
+func refusal(id jobs.Digest, err error) Refusal {
+	return Refusal{ID: id, Reason: jobs.Outside(err), Final: final(err)}
+}
+
 // final reports whether an error can never become a yes.
 func final(err error) bool {
 	switch jobs.KindOf(err) {
@@ -51,11 +53,6 @@ func final(err error) bool {
 	default:
 		return true
 	}
-}
-
-type author struct {
-	identity.Caller
-	chain [][]byte
 }
 
 // payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, *record.Fetched,
@@ -71,15 +68,15 @@ type accepted struct {
 	Record
 	id         jobs.Digest
 	job        jobs.JobID
-	key        key
+	key        stored.Key
 	payload    payload
-	owner      string // of a report's author
-	account    account
-	cost       uint64 // of account's limit
-	limit      uint64
 	fresh      bool
-	newChains  map[jobs.KeyID][][]byte
 	newAuthors map[jobs.KeyID]author
+
+	// A manifest has none of these.
+	charge
+	submitter  jobs.KeyID // of the job
+	reservedIn *wholeJob  // whose quota has the charge
 }
 
 func (a accepted) scope() Scope {
@@ -90,50 +87,50 @@ func (a accepted) scope() Scope {
 }
 
 // decodePayload reads what the envelope says it is, without looking at signatures.
-func decodePayload(r Record) (accepted, error) {
-	a := accepted{Record: r, id: r.Envelope.ID()}
-	var k kind
+func decodePayload(r Record, id jobs.Digest) (accepted, error) {
+	a := accepted{Record: r, id: id}
+	var k stored.Kind
 	var shard uint32
 	var err error
 	switch r.Envelope.Type {
 	case record.TypeManifest:
 		var m *manifest.Manifest
 		m, err = manifest.Decode(r.Envelope.Payload)
-		k, a.job, a.payload = kindManifest, jobs.JobID(a.id), m
+		k, a.job, a.payload = stored.KindManifest, jobs.JobID(a.id), m
 	case record.TypeReport:
 		var p *record.Report
 		if p, err = record.DecodeReport(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload, shard = kindReport, p.Job, p, p.Shard
+			k, a.job, a.payload, shard = stored.KindReport, p.Job, p, p.Shard
 		}
 	case record.TypeRuling:
 		var p *record.Ruling
 		if p, err = record.DecodeRuling(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindRuling, p.Job, p
+			k, a.job, a.payload = stored.KindRuling, p.Job, p
 		}
 	case record.TypeCancel:
 		var p *record.Cancel
 		if p, err = record.DecodeCancel(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindCancel, p.Job, p
+			k, a.job, a.payload = stored.KindCancel, p.Job, p
 		}
 	case record.TypeSeal:
 		var p *record.Seal
 		if p, err = record.DecodeSeal(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindSeal, p.Job, p
+			k, a.job, a.payload = stored.KindSeal, p.Job, p
 		}
 	case record.TypeFetched:
 		var p *record.Fetched
 		if p, err = record.DecodeFetched(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindFetched, p.Job, p
+			k, a.job, a.payload = stored.KindFetched, p.Job, p
 		}
 	case record.TypeControl:
 		var p *record.Control
 		if p, err = record.DecodeControl(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindControl, p.Job, p
+			k, a.job, a.payload = stored.KindControl, p.Job, p
 		}
 	case record.TypeStop:
 		var p *record.Stop
 		if p, err = record.DecodeStop(r.Envelope.Payload); err == nil {
-			k, a.job, a.payload = kindStop, p.Job, p
+			k, a.job, a.payload = stored.KindStop, p.Job, p
 		}
 	case record.TypeReceipt, record.TypeCheckpoint:
 		err = jobs.Errorf(jobs.Invalid, "%s cannot be stored as a record", r.Envelope.Type)
@@ -143,10 +140,10 @@ func decodePayload(r Record) (accepted, error) {
 				len(r.Envelope.Payload), r.Envelope.Type, maxLater)
 			break
 		}
-		k, a.payload = kindLater, later{}
+		k, a.payload = stored.KindLater, later{}
 		a.job, err = record.JobOf(r.Envelope.Payload)
 	}
-	a.key = keyOf(a.job, k, shard, a.id)
+	a.key = stored.KeyOf(a.job, k, shard, a.id)
 	return a, err
 }
 
@@ -161,7 +158,7 @@ func (s *Store) decodeOffer(o Offer) (accepted, error) {
 			return accepted{}, jobs.Errorf(jobs.Invalid, "receipt of %d bytes, expected at most %d", len(r.Payload), record.MaxReceipt)
 		}
 	}
-	a, err := decodePayload(o.Record)
+	a, err := decodePayload(o.Record, o.Envelope.ID())
 	if err != nil {
 		return accepted{}, err
 	}
@@ -174,63 +171,38 @@ func (s *Store) decodeOffer(o Offer) (accepted, error) {
 	return a, nil
 }
 
-// verify checks an offer from scratch, whoever brought it.
-func (s *Store) verify(o Offer, now time.Time) (accepted, error) {
-	a, err := s.decodeOffer(o)
+// verify checks the signatures and the content of a decoded offer, whichever peer has brought it.
+func (s *Store) verify(a *accepted, now time.Time) error {
+	if m, ok := a.payload.(*manifest.Manifest); ok {
+		return cmp.Or(s.verifyManifest(a, m, now), s.checkRoomForJob())
+	}
+	job, err := s.live(a.job, now)
 	if err != nil {
-		return accepted{}, err
+		return err
 	}
-	switch p := a.payload.(type) {
-	case *manifest.Manifest:
-		err = cmp.Or(s.verifyManifest(&a, p, now), s.checkRoomForJob())
-	case *record.Report:
-		err = s.verifyReport(&a, p, now)
-	default:
-		err = s.verifyCommon(&a, now)
+	if r, ok := a.payload.(*record.Report); ok {
+		return s.verifyReport(a, r, job, now)
 	}
-	return a, err
+	return s.verifyStatement(a, job.Job)
 }
 
 // learnChains verifies the offered chains that are not known yet. Most are: every record brings its author's,
 // and to verify one takes twice as long as to verify the record.
 func (s *Store) learnChains(a *accepted, chains [][][]byte) error {
-	a.newChains, a.newAuthors = map[jobs.KeyID][][]byte{}, map[jobs.KeyID]author{}
+	a.newAuthors = map[jobs.KeyID]author{}
 	for _, chain := range chains {
-		if s.knownChain(a.Envelope, chain) {
+		if s.authors.hasChain(a.Envelope, chain) {
 			continue
 		}
-		who, err := s.verifyChain(chain)
+		who, err := verifyChain(chain, s.o.Root)
 		if err != nil {
 			return err
 		}
-		if _, known := s.author(who.ID); !known {
-			a.newChains[who.ID], a.newAuthors[who.ID] = chain, who
+		if _, known := s.authors.get(who.ID); !known {
+			a.newAuthors[who.ID] = who
 		}
 	}
 	return nil
-}
-
-// knownChain reports whether a chain is the one that is kept of a signer of the envelope.
-func (s *Store) knownChain(e record.Envelope, chain [][]byte) bool {
-	return slices.ContainsFunc(e.Signatures, func(sig record.Signature) bool {
-		who, ok := s.author(sig.Signer())
-		return ok && slices.EqualFunc(who.chain, chain, bytes.Equal)
-	})
-}
-
-func (s *Store) verifyChain(chain [][]byte) (author, error) {
-	who, err := identity.VerifyAuthor(chain, s.o.Root)
-	if err != nil {
-		return author{}, err
-	}
-	return author{Caller: who, chain: chain}, nil
-}
-
-func (s *Store) author(id jobs.KeyID) (author, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	a, ok := s.authors[id]
-	return a, ok
 }
 
 // signer checks the signature by id and returns who that is. A record whose signer's chain is not here may
@@ -242,7 +214,7 @@ func (s *Store) signer(a *accepted, id jobs.KeyID) (author, error) {
 	if who, ok := a.newAuthors[id]; ok {
 		return who, nil
 	}
-	who, ok := s.author(id)
+	who, ok := s.authors.get(id)
 	if !ok {
 		return author{}, jobs.Errorf(jobs.NotFound, "no certificate of signer %s is known here", id.Short())
 	}
@@ -264,10 +236,8 @@ func (s *Store) verifyManifest(a *accepted, m *manifest.Manifest, now time.Time)
 }
 
 func (s *Store) checkRoomForJob() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.byAge) >= MaxJobs && !s.o.Reader { // A reader archives nothing.
-		return jobs.Errorf(jobs.Exhausted, "%d live jobs are known here, no room for more", len(s.byAge))
+	if live, _ := s.unarchived.count(); live >= MaxJobs && !s.o.Reader { // A reader archives nothing.
+		return jobs.Errorf(jobs.Exhausted, "%d live jobs are known here, no room for more", live)
 	}
 	return nil
 }
@@ -284,15 +254,6 @@ func (s *Store) verifyAdmission(a *accepted) error {
 		}
 	}
 	return jobs.Errorf(jobs.Denied, "job %s was not admitted by a coordinator", a.job.Short())
-}
-
-// verifyCommon checks a ruling, cancel, seal, or what a later version knows.
-func (s *Store) verifyCommon(a *accepted, now time.Time) error {
-	job, err := s.live(a.job, now)
-	if err != nil {
-		return err
-	}
-	return s.verifyStatement(a, job)
 }
 
 func (s *Store) verifyStatement(a *accepted, job Job) (err error) {
@@ -317,7 +278,7 @@ func (s *Store) verifyStatement(a *accepted, job Job) (err error) {
 	if err != nil {
 		return err
 	}
-	a.charge(job.Manifest)
+	a.chargeTo(job.Manifest)
 	return nil
 }
 
@@ -359,24 +320,21 @@ func (s *Store) verifyCancel(a *accepted, m *manifest.Manifest) error {
 	return nil
 }
 
-func (s *Store) live(id jobs.JobID, now time.Time) (Job, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.loadedJob(id)
-	switch {
-	case j == nil:
-		return Job{}, jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
-	case pastTime(j.Manifest, now):
-		return Job{}, jobs.Errorf(jobs.Expired, "job %s has expired", id.Short())
+// live returns a job that may get records.
+func (s *Store) live(id jobs.JobID, now time.Time) (*summary, error) {
+	switch job, err := s.Query().summary(id); {
+	case err != nil:
+		return nil, err
+	case job == nil:
+		return nil, errNoJob(id)
+	case pastTime(job.Manifest, now):
+		return nil, jobs.Errorf(jobs.Expired, "job %s has expired", id.Short())
+	default:
+		return job, nil
 	}
-	return j.Job, nil
 }
 
-func (s *Store) verifyReport(a *accepted, r *record.Report, now time.Time) error {
-	job, err := s.live(a.job, now)
-	if err != nil {
-		return err
-	}
+func (s *Store) verifyReport(a *accepted, r *record.Report, job *summary, now time.Time) error {
 	who, err := s.signer(a, r.Author)
 	if err != nil {
 		return err
@@ -387,28 +345,20 @@ func (s *Store) verifyReport(a *accepted, r *record.Report, now time.Time) error
 	if group := job.Manifest.Group; !group.Admits(who.ID) {
 		return jobs.Errorf(jobs.Denied, "report by agent %s, which is not in group %s", who.ID.Short(), group.Name)
 	}
-	a.owner = who.Owner
 	if err := unitsExist(job.Manifest, r); err != nil {
 		return err
 	}
-	a.charge(job.Manifest)
+	a.chargeTo(job.Manifest)
 	switch {
 	case r.Author == s.o.Self || s.o.Reader:
 		return nil
-	case r.Pack.IsZero(), s.isOver(a.job):
+	case r.Pack.IsZero(), job.over():
 		// Nobody will ask for the packs of a job that is cancelled or sealed, and holders take them no more. Receipts that
 		// nobody looks at are not kept.
 		a.Receipts = nil
 		return nil
 	}
 	return s.verifyReceipts(a, r, now)
-}
-
-func (s *Store) isOver(id jobs.JobID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.findJob(id)
-	return j != nil && j.over()
 }
 
 // unitsExist checks that the report speaks of this job's shard only.
@@ -438,10 +388,7 @@ func unitsExist(m *manifest.Manifest, r *record.Report) error {
 }
 
 func recordToProto(r Record, chains [][][]byte) *gridv1.Record {
-	p := &gridv1.Record{Envelope: r.Envelope.ToProto()}
-	for _, receipt := range r.Receipts {
-		p.Receipts = append(p.Receipts, receipt.ToProto())
-	}
+	p := stored.Record(r).ToProto()
 	for _, c := range chains {
 		p.Chains = append(p.Chains, &gridv1.Chain{Certificates: c})
 	}
@@ -449,21 +396,14 @@ func recordToProto(r Record, chains [][][]byte) *gridv1.Record {
 }
 
 func offerFromProto(p *gridv1.Record) (Offer, error) {
-	var o Offer
-	var err error
-	if o.Envelope, err = record.FromProto(p.GetEnvelope()); err != nil {
-		return o, err
-	}
 	if len(p.GetReceipts()) > maxReceipts || len(p.GetChains()) > maxSigners {
-		return o, jobs.Errorf(jobs.Invalid, "record with %d receipts and %d chains is over the bounds", len(p.GetReceipts()), len(p.GetChains()))
+		return Offer{}, jobs.Errorf(jobs.Invalid, "record with %d receipts and %d chains is over the bounds", len(p.GetReceipts()), len(p.GetChains()))
 	}
-	for _, r := range p.GetReceipts() {
-		env, err := record.FromProto(r)
-		if err != nil {
-			return o, err
-		}
-		o.Receipts = append(o.Receipts, env)
+	r, err := stored.FromProto(p)
+	if err != nil {
+		return Offer{}, err
 	}
+	o := Offer{Record: Record(r)}
 	for _, c := range p.GetChains() {
 		o.Chains = append(o.Chains, c.GetCertificates())
 	}

@@ -1,7 +1,11 @@
 package records
 
 import (
+	"slices"
+
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -27,22 +31,28 @@ const (
 // what the submitter or an operator says of the job, each kind of word by itself: no number of rulings takes the place
 // of a cancel. Every author has its own, so that the flood of one never takes the room of another's honest records.
 type account struct {
-	shard  jobs.ShardID
+	shard  uint32
 	author jobs.KeyID
-	kind   kind // zero: reports
+	kind   stored.Kind // zero: reports
 }
 
-// charge sets which account a record of the job m counts for, how much it counts, and how much the account
+// charge is a record's part of a quota.
+type charge struct {
+	account     account
+	cost, limit uint64
+}
+
+// chargeTo sets which account a record of the job m counts for, how much it counts, and how much the account
 // may hold. The measure is units spoken of, since that is what a ledger takes memory for, or bytes where a
 // record has more of them than its units explain: fields that this version does not know are kept, too. A
 // manifest is not charged: MaxJobs counts those.
-func (a *accepted) charge(m *manifest.Manifest) {
-	a.account = account{shard: jobs.ShardID{Job: a.job}, author: m.Submitter, kind: kind(a.key[32])}
+func (a *accepted) chargeTo(m *manifest.Manifest) {
+	a.submitter, a.account = m.Submitter, account{author: m.Submitter, kind: a.key.Kind()}
 	a.cost, a.limit = 1, spare+timesOver*m.Units
 	size := len(a.Envelope.Payload)
 	switch p := a.payload.(type) {
 	case *record.Report:
-		a.account = account{shard: a.scope().Shard, author: p.Author}
+		a.account = account{shard: p.Shard, author: p.Author}
 		t := ledger.TermsOf(a.job, m, p.Shard)
 		a.cost, a.limit = 1, spare+timesOver*t.MostAttempts()*t.Units
 		units := uint64(len(p.LostRuns))
@@ -61,7 +71,7 @@ func (a *accepted) charge(m *manifest.Manifest) {
 	case *record.Fetched:
 		a.cost = uint64(len(p.Packs))
 	case later:
-		a.account.author, a.account.kind = a.Envelope.Signatures[0].Signer(), kindLater
+		a.account.author, a.account.kind = a.Envelope.Signatures[0].Signer(), stored.KindLater
 		a.limit = spareLater
 	case *record.Cancel:
 		a.account.author = a.Envelope.Signatures[0].Signer()
@@ -74,81 +84,63 @@ func (a *accepted) charge(m *manifest.Manifest) {
 	a.cost = max(a.cost, uint64(max(size, 0))/unitBytes)
 }
 
-// reserve counts a record that is about to be kept, or refuses it for want of room. What it takes the room of goes when
-// it is kept, see displace; this peer's own reports are its journal, and stay.
-func (s *Store) reserve(a accepted) error {
-	if err := s.roomOfBystander(a); err != nil {
+// reserve counts a record that is about to be written, or refuses it for lack of room. The records that it displaces go after the write.
+func (s *Store) reserve(a *accepted) error {
+	if a.cost == 0 {
+		return nil
+	}
+	if err := s.checkBystanderQuota(a); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := s.used[a.account]; a.cost > 0 && r.taken(a, s.o.Self)+a.cost > a.limit {
-		return tooMuch(a)
+	return s.withWholeJob(a.job, func(job *wholeJob) error {
+		if job.quotas[a.account].taken(*a, s.o.Self)+a.cost > a.limit {
+			return tooMuch(*a)
+		}
+		job.quotas.add(a.id, a.charge)
+		a.reservedIn = job
+		return nil
+	})
+}
+
+// release undoes reserve for a record that was not written. Another caller may have left it to this one to displace records.
+func (a accepted) release() (displaced []stored.Key, err error) {
+	if a.reservedIn != nil {
+		a.reservedIn.set.with(a.job, func(job *wholeJob) {
+			a.reservedIn.quotas.remove(a.id, a.account)
+			displaced, err = job.displace(a.account)
+		})
 	}
-	s.count(a)
-	return nil
+	return displaced, err
 }
 
 // tooMuch refuses a record for good: an account gets no emptier while its job lives.
 func tooMuch(a accepted) error {
-	return jobs.Errorf(jobs.Denied, "%s says more of %s than its limit of %d units", a.account.author.Short(), a.account.shard, a.limit)
+	return jobs.Errorf(jobs.Denied, "%s says more of %s than its limit of %d units", a.account.author.Short(), a.key.Shard(), a.limit)
 }
 
-// roomOfBystander refuses a report of a shard that this peer neither stewards nor worked for, where it has of its
-// author all that one shard may have already: a job may have hundreds of shards, and whoever keeps one of them must
-// not be made to keep them all.
-func (s *Store) roomOfBystander(a accepted) error {
+// checkBystanderQuota limits an author's reports in the shards that this peer neither stewards nor keeps to one shard's quota in
+// all. A job may have hundreds of shards, and a peer that keeps one of them must not be made to keep them all.
+func (s *Store) checkBystanderQuota(a *accepted) error {
 	r, ok := a.payload.(*record.Report)
 	if !ok || r.Author == s.o.Self || s.o.Reader {
 		return nil
 	}
-	s.mu.Lock()
-	used, here := s.usedOfJob[a.account.ofJob()], s.used[a.account]
-	s.mu.Unlock()
-	if used+a.cost <= a.limit || here != nil && here.used == used { // nothing of other shards
+	var here, elsewhere uint64
+	err := s.withWholeJob(a.job, func(job *wholeJob) error {
+		here, elsewhere = job.quotas.usedInShards(a.account, job.Manifest.Shards())
+		return nil
+	})
+	if err != nil || elsewhere == 0 || here+elsewhere+a.cost <= a.limit {
+		return err
+	}
+	shard := a.key.Shard()
+	tally, err := s.Query().ShardTally(shard)
+	if err != nil {
+		return err
+	}
+	isSelf := func(m peer.Member) bool { return m.ID == s.o.Self }
+	if archive.IsKeeper(tally.GetKeepers(), s.o.Self) || slices.ContainsFunc(peer.Stewards(shard, s.o.Members()), isSelf) {
 		return nil
 	}
-	shard, members := a.account.shard, s.o.Members()
-	for _, m := range append(peer.Stewards(shard, members), Keepers(s.ShardTally(shard).GetKeepers(), members)...) {
-		if m.ID == s.o.Self {
-			return nil
-		}
-	}
-	return jobs.Errorf(jobs.Exhausted, "%s has spoken of %d units of the job here, and %s has other stewards",
-		r.Author.Short(), used, a.account.shard)
-}
-
-// ofJob is the account of the same author for all shards of the job.
-func (a account) ofJob() account {
-	a.shard.Shard = 0
-	return a
-}
-
-// count adds a record to its account; the caller holds the lock or is alone.
-func (s *Store) count(a accepted) {
-	if a.cost == 0 {
-		return
-	}
-	if s.used[a.account] == nil {
-		s.used[a.account] = &room{limit: a.limit}
-	}
-	s.used[a.account].add(charged{a.id, a.cost})
-	s.usedOfJob[a.account.ofJob()] += a.cost
-}
-
-// release takes a record out of its account again; the caller holds the lock.
-func (s *Store) release(a accepted) {
-	r := s.used[a.account]
-	if r == nil {
-		return
-	}
-	r.remove(a.id)
-	if r.used == 0 {
-		delete(s.used, a.account)
-	}
-	of := a.account.ofJob()
-	s.usedOfJob[of] -= min(a.cost, s.usedOfJob[of])
-	if s.usedOfJob[of] == 0 {
-		delete(s.usedOfJob, of)
-	}
+	return jobs.Errorf(jobs.Exhausted, "%s has spoken of %d units of the job here, and %s has other stewards", r.Author.Short(), here+elsewhere, shard)
 }

@@ -2,17 +2,16 @@ package records
 
 import (
 	"context"
-	"time"
+	"errors"
+	"slices"
 
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
 // Add verifies offers and keeps the good ones; it returns after they are on disk. Tallies come first, so that an archived job
-// is never runnable. Manifests come next, so that the other records find their job. An error means that the disk failed or ctx
-// has ended; the records in kept are stored all the same.
+// is never runnable. Manifests come next, so that the other records find their job. An error means that a read or write failed or
+// that ctx has ended; the records in kept are stored all the same.
 func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
 	var manifests, others, tallies []Offer
 	for _, o := range offers {
@@ -40,47 +39,72 @@ func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 
 // add is Add for offers that do not need each other.
 func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
-	var add []accepted
+	add, kept, refused, readErr := s.admit(offers)
+	for _, id := range kept {
+		// The coordinator pushes a manifest twice: first so that its blobs are taken, and then when they are all in place.
+		if job := jobs.JobID(id); fresh && s.unarchived.with(job, (*wholeJob).markFresh) {
+			s.changed(Change{Fresh: true, Job: job})
+		}
+	}
+	for i := range add {
+		add[i].fresh = fresh
+	}
+	if err := s.write(ctx, add); err != nil {
+		return kept, refused, errors.Join(readErr, err)
+	}
+	s.announce(add)
+	for _, a := range add {
+		switch isStored, err := s.Query().hasKey(a.key); {
+		case err != nil:
+			readErr = err
+		case isStored:
+			kept = append(kept, a.id)
+		default: // Its author's other records displaced it at once, or its job has expired.
+			refused = append(refused, refusal(a.id, tooMuch(a)))
+		}
+	}
+	return kept, refused, readErr
+}
+
+// admit sorts offers into new, known and refused ones. An offer that meets a read error is none of these, so its sender offers it again.
+// The caller must pass the new ones to write, even after an error, because they have reserved their quotas.
+func (s *Store) admit(offers []Offer) (add []accepted, known []jobs.Digest, refused []Refusal, readErr error) {
 	done := map[jobs.Digest]bool{}
 	for _, o := range offers {
 		id := o.Envelope.ID()
 		if done[id] {
 			continue
 		}
-		if s.Has(id) {
-			done[id] = true
-			kept = append(kept, id)
-			if fresh {
-				s.refresh(id)
-			}
-			continue
-		}
-		a, err := s.verify(o, s.o.Wall())
-		if err == nil {
-			err = s.reserve(a)
-		}
-		if err != nil {
-			refused = append(refused, Refusal{ID: id, Reason: jobs.Outside(err), Final: final(err)})
-			continue
-		}
-		done[id] = true
-		a.fresh = fresh
-		add = append(add, a)
-	}
-	if len(add) == 0 {
-		return kept, refused, nil
-	}
-	if err := s.keep(ctx, add); err != nil {
-		return kept, refused, err
-	}
-	for _, a := range add {
-		if s.Has(a.id) || s.hasArchivedKey(a.key) {
-			kept = append(kept, a.id)
-		} else { // others of its author's displaced it at once, or its job ended
-			refused = append(refused, Refusal{ID: a.id, Reason: jobs.Outside(tooMuch(a)), Final: true})
+		switch a, err := s.admitOne(o, id); {
+		case errors.Is(err, ErrRead):
+			readErr = err
+		case err != nil:
+			refused = append(refused, refusal(id, err))
+		case a == nil:
+			done[id], known = true, append(known, id)
+		default:
+			done[id], add = true, append(add, *a)
 		}
 	}
-	return kept, refused, nil
+	return add, known, refused, readErr
+}
+
+// admitOne returns nil without an error for a record that is stored already.
+func (s *Store) admitOne(o Offer, id jobs.Digest) (*accepted, error) {
+	if s.unarchived.has(id) {
+		return nil, nil
+	}
+	a, err := s.decodeOffer(o)
+	if err != nil {
+		return nil, err
+	}
+	if isStored, err := s.Query().hasKey(a.key); isStored || err != nil {
+		return nil, err
+	}
+	if err := s.verify(&a, s.o.Wall()); err != nil {
+		return nil, err
+	}
+	return &a, s.reserve(&a)
 }
 
 func (a accepted) isStatement() bool {
@@ -101,152 +125,25 @@ func (a accepted) change() Change {
 	return c
 }
 
-// refresh notes that a manifest which is here already is new to the grid: the coordinator pushes it twice,
-// first so that its blobs are taken, then when they are all in place.
-func (s *Store) refresh(id jobs.Digest) {
-	s.mu.Lock()
-	job := s.jobs[jobs.JobID(id)]
-	if job != nil {
-		job.Fresh = time.Now()
+// announce calls OnChange and OnStatement for records that were added.
+func (s *Store) announce(added []accepted) {
+	changes := make([]Change, len(added))
+	for i, a := range added {
+		changes[i] = a.change()
 	}
-	s.mu.Unlock()
-	if job != nil {
-		s.changed(Change{Fresh: true, Job: jobs.JobID(id)})
+	s.changed(changes...)
+	if s.o.OnStatement != nil && slices.ContainsFunc(added, accepted.isStatement) {
+		s.o.OnStatement()
 	}
 }
 
-func (s *Store) changed(c Change) {
-	if s.o.OnChange != nil {
-		s.o.OnChange(c)
-	}
-}
-
-// apply brings a verified record, which is counted in its account, into memory. One that another caller has
-// brought meanwhile changes nothing. The caller holds the lock or is alone.
-func (s *Store) apply(a accepted) {
-	if m, ok := a.payload.(*manifest.Manifest); ok {
-		if s.jobs[a.job] == nil {
-			s.addJob(a.job, m)
-		}
-		if a.fresh {
-			s.jobs[a.job].Fresh = time.Now()
+// changed calls OnChange once for each distinct change, in their order.
+func (s *Store) changed(changes ...Change) {
+	seen := map[Change]bool{}
+	for _, c := range changes {
+		if s.o.OnChange != nil && !seen[c] {
+			seen[c] = true
+			s.o.OnChange(c)
 		}
 	}
-	job := s.jobs[a.job]
-	if _, known := s.index[a.id]; known || job == nil { // without a job: it was swept while this was verified
-		s.release(a)
-		return
-	}
-	s.index[a.id] = a.key
-	if r, ok := a.payload.(*record.Report); ok { // before its scope lists it, or it would be read again
-		l := s.ledger(job, r.Shard)
-		job.ledgers[r.Shard] = l
-		s.addToLedger(l, a.id, r, a.owner)
-	}
-	if scope := a.scope(); scope.Reports || !job.archived {
-		s.addToScope(scope, a.id)
-	}
-	if a.isStatement() {
-		job.addStatement(a)
-	}
-}
-
-func (s *Store) addToScope(scope Scope, id jobs.Digest) {
-	stored := s.scopes[scope]
-	if stored == nil {
-		stored = &scopeIDs{ids: map[jobs.Digest]uint64{}}
-		s.scopes[scope] = stored
-	}
-	s.cursor.sequence++
-	stored.ids[id], stored.newest, stored.digest = s.cursor.sequence, s.cursor.sequence, nil
-}
-
-func (j *liveJob) addStatement(a accepted) {
-	j.statements = append(j.statements, a.id)
-	switch p := a.payload.(type) {
-	case *record.Ruling, *record.Cancel, *record.Seal:
-		j.addCommon(commonRecord{a.id, p})
-	case *record.Control:
-		j.addControl(p, a.Envelope.Signatures[0].Signer())
-	case *record.Stop:
-		j.addStop(p)
-	case *record.Fetched:
-		for _, pack := range p.Packs {
-			j.fetched[pack] = true
-		}
-	}
-}
-
-func (j *liveJob) addCommon(c commonRecord) {
-	j.common = append(j.common, c)
-	for _, l := range j.ledgers {
-		c.applyTo(l)
-	}
-	switch c.payload.(type) {
-	case *record.Cancel, revoked:
-		j.dead = true
-	case *record.Seal:
-		j.sealed = true
-	}
-	if j.over() && j.ended.IsZero() {
-		j.ended = time.Now()
-	}
-}
-
-func (c commonRecord) applyTo(l *ledger.Ledger) {
-	switch p := c.payload.(type) {
-	case *record.Ruling:
-		l.AddRuling(c.id, p)
-	case *record.Cancel, revoked:
-		l.Cancel()
-	case *record.Seal:
-		l.Seal()
-	}
-}
-
-// ledger returns the shard's ledger, and rebuilds it if Trim has dropped it. That of a shard without reports is made each time and
-// not kept, so that asking for ledgers cannot make a peer hold them. The caller holds the lock or is alone.
-func (s *Store) ledger(j *liveJob, shard uint32) *ledger.Ledger {
-	if l := j.ledgers[shard]; l != nil {
-		return l
-	}
-	l := ledger.New(ledger.TermsOf(j.ID, j.Manifest, shard))
-	for _, c := range j.common {
-		c.applyTo(l)
-	}
-	for id := range s.reportsOf(j, shard) {
-		if r := s.reloadReport(id); r != nil {
-			j.ledgers[shard] = l
-			s.addToLedger(l, id, r, s.authors[r.Author].Owner)
-		}
-	}
-	return l
-}
-
-// reportsOf returns the IDs of a shard's reports. The caller holds the lock or is alone.
-func (s *Store) reportsOf(j *liveJob, shard uint32) map[jobs.Digest]uint64 {
-	if scope := s.scopes[Scope{Shard: jobs.ShardID{Job: j.ID, Shard: shard}, Reports: true}]; scope != nil {
-		return scope.ids
-	}
-	return nil
-}
-
-func (s *Store) addToLedger(l *ledger.Ledger, id jobs.Digest, r *record.Report, owner string) {
-	if s.revoked.Voids(r.Author) {
-		l.Revoke(r.Author)
-	}
-	s.useLedger(l, func(l *ledger.Ledger) {
-		if _, err := l.AddReport(id, r, owner); err != nil {
-			// unitsExist let through what the ledger does not take: a mistake of this program.
-			s.log.Error("ledger refuses a verified report", "id", id, "err", err)
-		}
-	})
-}
-
-// Has reports whether a record of a live job is stored. It finds the reports of an archived job only while that is loaded.
-func (s *Store) Has(id jobs.Digest) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, ok := s.findKey(id)
-	return ok
 }

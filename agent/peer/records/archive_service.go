@@ -2,13 +2,12 @@ package records
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer/rpc"
-	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -26,32 +25,11 @@ func (s *ArchiveService) List(ctx context.Context, req *gridv1.ListArchiveReques
 	if _, err := rpc.Allow(ctx, gridv1.Archive_List_FullMethodName); err != nil {
 		return nil, err
 	}
-	theirs := map[uint32]uint64{}
-	for _, hour := range req.GetHours() {
-		theirs[hour.GetHour()] = hour.GetChecksum()
-	}
-	hours := slices.DeleteFunc(s.store.hoursSince(req.GetAfter().GetExpires()), func(hour Totals) bool {
-		return theirs[record.HourOf(hour.FirstExpiry)] == hour.checksum
-	})
-	reply := &gridv1.ListArchiveReply{}
-	err := s.store.viewArchive(func(a *archiveTx) error {
-		for _, hour := range hours {
-			start, after := hour.FirstExpiry.Unix(), jobs.JobID{}
-			if start == req.GetAfter().GetExpires() {
-				copy(after[:], req.GetAfter().GetJob())
-			}
-			for e := range a.expiringAfter(start, after) {
-				if e.expires >= endOfHour(start) || len(reply.GetJobs()) == archivePage {
-					break
-				}
-				reply.Jobs = append(reply.Jobs, &gridv1.ArchivedJob{Job: e.job[:], Expires: e.expires, Checksum: e.checksum})
-			}
-		}
-		return nil
-	})
+	page, err := s.store.archive.List(req)
 	if err != nil {
 		return nil, err
 	}
+	reply := &gridv1.ListArchiveReply{Jobs: page}
 	return reply, s.store.pace(ctx, true, proto.Size(req)+proto.Size(reply), maxMessageWait)
 }
 
@@ -64,30 +42,11 @@ func (s *ArchiveService) Pull(req *gridv1.PullArchiveRequest, stream gridv1.Arch
 	if err != nil {
 		return err
 	}
-	var keys []key
-	err = s.store.viewArchive(func(a *archiveTx) error {
-		for job := range setOf(list) {
-			keys = append(keys, a.keysToSend(job)...)
-		}
-		return nil
-	})
+	keys, err := s.store.archive.KeysToSend(slices.Collect(maps.Keys(setOf(list))))
 	if err != nil {
 		return err
 	}
-	return s.store.eachBatch(stream.Context(), req.GetBackground(), keys, s.store.withChainsOnce(), func(batch []*gridv1.Record) error {
+	return s.store.eachBatch(stream.Context(), req.GetBackground(), keys, s.store.authors.withChainsOnce(), func(batch []*gridv1.Record) error {
 		return stream.Send(&gridv1.PullReply{Records: batch})
 	})
-}
-
-// withChainsOnce returns a withChains that leaves out the chains it has added before. They are larger than most records.
-func (s *Store) withChainsOnce() func(Record) Offer {
-	sent := map[string]bool{} // leaf certificates
-	return func(r Record) Offer {
-		o := s.withChains(r)
-		o.Chains = slices.DeleteFunc(o.Chains, func(chain [][]byte) bool { return sent[string(chain[0])] })
-		for _, chain := range o.Chains {
-			sent[string(chain[0])] = true
-		}
-		return o
-	}
 }

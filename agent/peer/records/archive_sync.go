@@ -6,13 +6,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-// archivePage is the number of jobs in a full reply of Archive.List.
-const archivePage = 1024
 
 // SyncArchive fetches the archived jobs that a peer has, and that this store lacks or has other statements or another tally of.
 // The peer must have peer.RevisionArchive. The transfer waits for the owner's limit, and an interrupted one loses nothing.
@@ -20,43 +18,24 @@ func (s *Store) SyncArchive(ctx context.Context, conn grpc.ClientConnInterface) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client := gridv1.NewArchiveClient(syncConn{conn, s, true, cancel})
-	start := s.o.Wall().Unix()
-	req := &gridv1.ListArchiveRequest{After: &gridv1.ArchivedJob{Expires: start}}
-	for _, hour := range s.hoursSince(start) {
-		req.Hours = append(req.Hours, &gridv1.ArchivedHour{Hour: record.HourOf(hour.FirstExpiry), Checksum: hour.checksum})
+	req, err := s.archive.ListRequest()
+	if err != nil {
+		return err
 	}
 	for {
 		reply, err := client.List(ctx, req)
 		if err != nil {
 			return err
 		}
-		different, err := s.differentJobs(reply.GetJobs())
+		different, err := s.archive.Different(reply.GetJobs())
 		if err != nil {
 			return err
 		}
-		if err := s.pullArchived(ctx, client, different, true); err != nil || len(reply.GetJobs()) != archivePage {
+		if err := s.pullArchived(ctx, client, different, true); err != nil || len(reply.GetJobs()) != archive.PageLength {
 			return err
 		}
-		req.After = reply.GetJobs()[archivePage-1]
+		req.After = reply.GetJobs()[archive.PageLength-1]
 	}
-}
-
-// differentJobs returns the listed jobs that are not archived here with the same checksum.
-func (s *Store) differentJobs(listed []*gridv1.ArchivedJob) (different []jobs.JobID, err error) {
-	err = s.viewArchive(func(a *archiveTx) error {
-		for _, theirs := range listed {
-			job, err := jobs.JobIDFromBytes(theirs.GetJob())
-			if err != nil {
-				return err
-			}
-			ours := slices.Collect(a.entries(withPrefix(a.index, expiryKey(theirs.GetExpires(), job))))
-			if len(ours) == 0 || ours[0].checksum != theirs.GetChecksum() {
-				different = append(different, job)
-			}
-		}
-		return nil
-	})
-	return different, err
 }
 
 // pullArchived fetches those of some jobs that a peer has archived.
@@ -95,7 +74,7 @@ func (s *Store) keepAuthorsOf(batch []*gridv1.Record) error {
 			return err
 		}
 		for _, chain := range o.Chains {
-			if s.knownChain(o.Envelope, chain) {
+			if s.authors.hasChain(o.Envelope, chain) {
 				continue
 			}
 			if err := s.KeepAuthor(chain); err != nil {
@@ -108,39 +87,29 @@ func (s *Store) keepAuthorsOf(batch []*gridv1.Record) error {
 
 // archiveLikePeer takes the records that a peer has not listed as unarchived. It archives those of their jobs that the peer has
 // archived, and returns the records of the other jobs.
-func (s *Store) archiveLikePeer(ctx context.Context, conn grpc.ClientConnInterface, unlisted []key) ([]key, error) {
+func (s *Store) archiveLikePeer(ctx context.Context, conn grpc.ClientConnInterface, unlisted []stored.Key) ([]stored.Key, error) {
 	defer s.awaitDownloadTurn(ctx, len(unlisted))()
+	hasLeftMemory := func(k stored.Key) bool { return s.unarchived.summary(k.Job()) == nil }
 	var list []jobs.JobID
 	for _, k := range unlisted {
-		if k.kind() == kindManifest && !s.isArchived(k.job()) {
-			list = append(list, k.job())
+		if k.Kind() == stored.KindManifest && !hasLeftMemory(k) {
+			list = append(list, k.Job())
 		}
 	}
 	err := s.pullArchived(ctx, gridv1.NewArchiveClient(conn), list, false)
-	return slices.DeleteFunc(unlisted, func(k key) bool { return s.isArchived(k.job()) }), err
+	return slices.DeleteFunc(unlisted, hasLeftMemory), err
 }
 
 // archivedNews returns the records that a peer lacks of those jobs in its list that are archived here.
-func (s *Store) archivedNews(listed [][]byte, withTallies bool) (keys []key, err error) {
+func (s *Store) archivedNews(listed [][]byte, withTallies bool) (keys []stored.Key, err error) {
 	theirs, err := idSet(listed, maxIDs)
 	if err != nil {
 		return nil, err
 	}
-	err = s.viewArchive(func(a *archiveTx) error {
-		for id := range theirs {
-			keys = append(keys, slices.DeleteFunc(a.keysToSend(jobs.JobID(id)), func(k key) bool {
-				return theirs[k.id()] || k.kind() == kindTally && !withTallies
-			})...)
-		}
-		return nil
-	})
-	return keys, err
-}
-
-// keysToSend returns the keys of a live, archived job's manifest, statements and tally. Any other job has none.
-func (a *archiveTx) keysToSend(job jobs.JobID) []key {
-	if a.liveManifest(job) == nil {
-		return nil
+	var maybeJobs []jobs.JobID
+	for id := range theirs {
+		maybeJobs = append(maybeJobs, jobs.JobID(id))
 	}
-	return append(a.commonKeys(job), keyOf(job, kindTally, 0, jobs.Digest{}))
+	keys, err = s.archive.KeysToSend(maybeJobs)
+	return slices.DeleteFunc(keys, func(k stored.Key) bool { return theirs[k.ID()] || k.Kind() == stored.KindTally && !withTallies }), err
 }

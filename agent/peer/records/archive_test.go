@@ -151,8 +151,8 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	w.must(s.DeleteLikeOlderRelease(retry.id))
 	sweep(records.KeepEnded-2*time.Hour, 0, 0)
 	sweep(2*time.Hour, 0, 2)
-	if n := s.OnDisk(); n > 0 || !s.IsEmpty() {
-		t.Errorf("%d entries are left", n)
+	if n, err := s.OnDisk(); err != nil || n > 0 || !s.IsEmpty() {
+		t.Errorf("%d entries are left, %v", n, err)
 	}
 }
 

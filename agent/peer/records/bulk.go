@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -19,9 +21,9 @@ const (
 )
 
 // push offers stored records in messages of bounded size.
-func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, keys []key) ([]Refusal, error) {
+func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, keys []stored.Key) ([]Refusal, error) {
 	var refused []Refusal
-	err := s.eachBatch(ctx, scope.Reports, keys, s.withChains, func(batch []*gridv1.Record) error {
+	err := s.eachBatch(ctx, scope.Reports, keys, s.authors.withChains, func(batch []*gridv1.Record) error {
 		reply, err := client.Push(ctx, &gridv1.PushRequest{Records: batch, Bulk: scope.toProto()})
 		if err != nil {
 			return err
@@ -33,20 +35,21 @@ func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Sco
 	return refused, err
 }
 
-// keysIn returns the keys of records in a scope.
-func (s *Store) keysIn(scope Scope, ids []jobs.Digest) (keys []key) {
-	for _, id := range ids {
-		k, ok := keyOf(scope.Shard.Job, kindReport, scope.Shard.Shard, id), true
-		if !scope.Reports {
-			s.mu.Lock()
-			k, ok = s.findKey(id)
-			s.mu.Unlock()
+// keysIn returns the keys of records in a scope. Of manifests and statements it returns only those of some submitters' jobs.
+func (q Query) keysIn(scope Scope, of archive.Submitters, ids []jobs.Digest) (keys []stored.Key, err error) {
+	if scope.Reports {
+		for _, id := range ids {
+			keys = append(keys, stored.ReportKey(scope.Shard, id))
 		}
-		if ok {
-			keys = append(keys, k)
+		return keys, nil
+	}
+	places, err := q.locate(ids)
+	for _, p := range places {
+		if p.Key.Kind() != stored.KindReport && of.Includes(p.Submitter) {
+			keys = append(keys, p.Key)
 		}
 	}
-	return keys
+	return keys, err
 }
 
 // The order in which a job's records are sent.
@@ -56,11 +59,11 @@ const (
 	sendOthers
 )
 
-func sendOrder(k key) int {
-	switch k.kind() {
-	case kindManifest:
+func sendOrder(k stored.Key) int {
+	switch k.Kind() {
+	case stored.KindManifest:
 		return sendManifest
-	case kindCancel, kindSeal, kindTally:
+	case stored.KindCancel, stored.KindSeal, stored.KindTally:
 		return sendEnd
 	default:
 		return sendOthers
@@ -69,8 +72,8 @@ func sendOrder(k key) int {
 
 // eachBatch reads records and hands them on in batches, which count against the owner's limit. A record that was forgotten
 // meanwhile is left out. It sorts keys.
-func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []key, offer func(Record) Offer, send func([]*gridv1.Record) error) error {
-	slices.SortFunc(keys, func(a, b key) int {
+func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []stored.Key, offer func(Record) Offer, send func([]*gridv1.Record) error) error {
+	slices.SortFunc(keys, func(a, b stored.Key) int {
 		return cmp.Or(bytes.Compare(a[:32], b[:32]), cmp.Compare(sendOrder(a), sendOrder(b)), bytes.Compare(a[:], b[:]))
 	})
 	var batch []*gridv1.Record
@@ -78,14 +81,16 @@ func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []key, offer f
 	s.senders.Add(1)
 	defer s.senders.Add(-1)
 	for i, k := range keys {
-		if r, err := s.read(k); err == nil {
-			p := OfferToProto(offer(r))
-			batch, size = append(batch, p), size+proto.Size(p)
-		} else if jobs.KindOf(err) != jobs.NotFound {
+		r, err := stored.Read(s.db, k)
+		if err != nil {
 			return err
 		}
+		if r != nil {
+			p := OfferToProto(offer(Record(*r)))
+			batch, size = append(batch, p), size+proto.Size(p)
+		}
 		hasNext := i+1 < len(keys)
-		endFollows := hasNext && keys[i+1].job() == k.job() && sendOrder(keys[i+1]) == sendEnd
+		endFollows := hasNext && keys[i+1].Job() == k.Job() && sendOrder(keys[i+1]) == sendEnd
 		if len(batch) == 0 || endFollows || hasNext && size < s.batchSize(ctx, mayWait) {
 			continue
 		}

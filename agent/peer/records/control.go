@@ -54,12 +54,15 @@ func (s *Store) checkPushedControl(o Offer, caller jobs.KeyID) error {
 	if o.Envelope.Type != record.TypeControl {
 		return nil
 	}
-	if c, err := record.DecodeControl(o.Envelope.Payload); err == nil { // Add refuses a malformed record, and one of an unknown job.
-		if job, err := s.Job(c.Job); err == nil {
-			return job.CheckControl(*c, caller)
-		}
+	c, err := record.DecodeControl(o.Envelope.Payload)
+	if err != nil {
+		return nil //nolint:nilerr // Add refuses a malformed record, and one of an unknown job.
 	}
-	return nil
+	job, found, err := s.Query().findJob(c.Job)
+	if !found {
+		return err
+	}
+	return job.CheckControl(*c, caller)
 }
 
 // HasFailureLimit reports whether failed units can put the job on hold.

@@ -5,7 +5,9 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
+	"maps"
 
+	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
 )
 
@@ -29,24 +31,35 @@ func (c Cursor) sequenceIn(now Cursor) uint64 {
 
 // Since returns the IDs that were added to a scope after a cursor, in no particular order, and the cursor for the next call.
 // It is not meant for archived jobs.
-func (s *Store) Since(scope Scope, after Cursor) ([]jobs.Digest, Cursor) {
-	scope.Unarchived = !scope.Reports
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.scopes[scope].after(after.sequenceIn(s.cursor)), s.cursor
+func (s *Store) Since(scope Scope, after Cursor) (ids []jobs.Digest, next Cursor) {
+	s.unarchived.withScope(scope, func(listed *scopeIDs) {
+		next = Cursor{s.unarchived.epoch, s.unarchived.sequence}
+		ids = listed.after(after.sequenceIn(next))
+	})
+	return ids, next
 }
 
-// after returns the IDs with a higher sequence. The receiver may be nil.
-func (s *scopeIDs) after(sequence uint64) (ids []jobs.Digest) {
-	if s == nil || s.newest <= sequence {
-		return nil
-	}
-	for id, added := range s.ids {
-		if added > sequence {
-			ids = append(ids, id)
+// archiveSequences has one sequence for all archived jobs of a submitter: that of their newest manifest or statement. It is replaced
+// and never modified.
+type archiveSequences map[jobs.KeyID]uint64
+
+func (s archiveSequences) of(submitter jobs.KeyID) uint64 { return max(firstSequence, s[submitter]) }
+
+func (s archiveSequences) newest(of archive.Submitters) uint64 {
+	newest := uint64(firstSequence)
+	for submitter, sequence := range s {
+		if of.Includes(submitter) {
+			newest = max(newest, sequence)
 		}
 	}
-	return ids
+	return newest
+}
+
+// raised returns a copy in which a submitter has at least a sequence.
+func (s archiveSequences) raised(submitter jobs.KeyID, sequence uint64) archiveSequences {
+	raised := maps.Clone(s)
+	raised[submitter] = max(s[submitter], sequence)
+	return raised
 }
 
 // cursorCodec encrypts the sequences that a Store gives to other machines. A plain one would show how many records the PC has

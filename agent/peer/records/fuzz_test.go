@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -95,14 +96,14 @@ func FuzzDecodeStored(f *testing.F) {
 		f.Add(b[:len(b)/2])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := records.DecodeStored(b)
+		r, err := stored.Decode(b)
 		if err != nil {
-			if !reflect.DeepEqual(r, records.Record{}) || jobs.KindOf(err) != jobs.Corrupt && b != nil {
+			if !reflect.DeepEqual(r, stored.Record{}) || jobs.KindOf(err) != jobs.Corrupt {
 				t.Fatalf("%+v with %v", r, err)
 			}
 			return
 		}
-		again, err := records.DecodeStored(encoded(t, records.OfferToProto(records.Offer{Record: r})))
+		again, err := stored.Decode(encoded(t, r.ToProto()))
 		if err != nil || !reflect.DeepEqual(again, r) {
 			t.Fatalf("%+v, then %+v: %v", r, again, err)
 		}

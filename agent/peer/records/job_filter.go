@@ -3,10 +3,11 @@ package records
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"hash/crc32"
+	"maps"
 	"slices"
 	"time"
 
+	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -21,7 +22,7 @@ const MinIDPrefix = 6
 func NameFilter(names ...string) *gridv1.JobFilter {
 	filter := &gridv1.JobFilter{}
 	for _, name := range names {
-		filter.NameChecksums = append(filter.NameChecksums, nameChecksum(name))
+		filter.NameChecksums = append(filter.NameChecksums, archive.NameChecksum(name))
 		if len(name) < MinIDPrefix {
 			continue
 		}
@@ -32,8 +33,6 @@ func NameFilter(names ...string) *gridv1.JobFilter {
 	}
 	return filter
 }
-
-func nameChecksum(name string) uint32 { return crc32.ChecksumIEEE([]byte(name)) }
 
 func idPrefix(id jobs.JobID) uint32 { return binary.BigEndian.Uint32(id[:]) >> (32 - 4*MinIDPrefix) }
 
@@ -82,12 +81,21 @@ func (f *jobFilter) addFamily(id jobs.JobID) {
 	f.families[id], f.families[manifest.CheckTarget(id)] = true, true
 }
 
+// archiveSearch returns the search for the archived jobs that resolve must see.
+func (f *jobFilter) archiveSearch(of archive.Submitters) archive.Search {
+	search := archive.Search{Of: of, Recent: f.recent, Names: slices.Collect(maps.Keys(f.names))}
+	for prefix := range f.prefixes {
+		search.IDPrefixes = append(search.IDPrefixes, binary.BigEndian.AppendUint32(nil, prefix)[4-MinIDPrefix/2:])
+	}
+	return search
+}
+
 // resolve adds the families that names, prefixes and recent select in a list, which has the oldest job first.
-func (f *jobFilter) resolve(list []*liveJob, now time.Time) {
+func (f *jobFilter) resolve(list []*summary, now time.Time) {
 	chosenNames := map[string]bool{}
 	for i, job := range slices.Backward(list) {
 		name := job.Manifest.Name
-		byName := (len(chosenNames) < f.recent || len(f.names) > 0 && f.names[nameChecksum(name)]) && !chosenNames[name]
+		byName := (len(chosenNames) < f.recent || len(f.names) > 0 && f.names[archive.NameChecksum(name)]) && !chosenNames[name]
 		if byName && !expired(job.Manifest, now.Add(ledger.Skew)) { // Otherwise the caller may need the next older job of that name.
 			chosenNames[name] = true
 		}
@@ -99,6 +107,6 @@ func (f *jobFilter) resolve(list []*liveJob, now time.Time) {
 }
 
 // excludes reports whether a job is in none of the selected families.
-func (f *jobFilter) excludes(job *liveJob) bool {
+func (f *jobFilter) excludes(job *summary) bool {
 	return !f.families[job.ID] && !f.families[job.Family()]
 }

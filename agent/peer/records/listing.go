@@ -1,10 +1,13 @@
 package records
 
 import (
+	"cmp"
 	"slices"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -26,30 +29,25 @@ func (l *listing) add(id jobs.Digest, sequence uint64) {
 	}
 }
 
-// mayRead reports whether a caller may read a job's records. job may be nil.
-func mayRead(who identity.Caller, job *liveJob) bool {
-	return job != nil && visibleTo(who).includes(job.Manifest.Submitter)
+// visibleTo returns the submitters whose jobs a caller may read.
+func visibleTo(who identity.Caller) archive.Submitters {
+	if who.Role == peer.Submitter {
+		return archive.Submitters(who.ID)
+	}
+	return archive.Submitters{}
 }
 
-// submitters selects the jobs of one submitter. The zero value selects those of all.
-type submitters jobs.KeyID
-
-func (s submitters) includes(id jobs.KeyID) bool { return s == submitters{} || s == submitters(id) }
-
-func visibleTo(who identity.Caller) submitters {
-	if who.Role == peer.Submitter {
-		return submitters(who.ID)
-	}
-	return submitters{}
+// mayRead reports whether a job is live, and a caller may read its records.
+func (q Query) mayRead(who identity.Caller, job jobs.JobID) (bool, error) {
+	places, err := q.locate([]jobs.Digest{jobs.Digest(job)})
+	return len(places) > 0 && places[0].Key == stored.ManifestKey(job) && visibleTo(who).Includes(places[0].Submitter), err
 }
 
 // sendListing answers a Pull that has a Listing.
 func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listing, send func(*gridv1.PullReply) error) error {
 	after := s.cursors.decode(req.GetCursor())
 	l := &listing{after: after, newest: after}
-	if scope.Reports {
-		s.listReports(l, who, scope.Shard)
-	} else if err := s.listJobs(l, who, req.GetJobs()); err != nil {
+	if err := s.Query().list(l, who, scope, req.GetJobs()); err != nil {
 		return err
 	}
 	for part := range slices.Chunk(l.ids, listedPerMessage) {
@@ -63,84 +61,70 @@ func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listin
 	return send(&gridv1.PullReply{Cursor: s.cursors.encode(l.newest)})
 }
 
+func (q Query) list(l *listing, who identity.Caller, scope Scope, selection *gridv1.JobFilter) error {
+	if scope.Reports {
+		return q.listReports(l, who, scope)
+	}
+	return q.listJobs(l, who, selection)
+}
+
 // listReports lists a shard's reports by their IDs, because the order of their arrival would show when each PC has worked.
-func (s *Store) listReports(l *listing, who identity.Caller, shard jobs.ShardID) {
-	s.mu.Lock()
-	switch job := s.findJob(shard.Job); {
-	case !mayRead(who, job):
-	case job.archived: // Its reports have no sequences.
-		l.ids = s.sortedIDs(Scope{Shard: shard, Reports: true})
-	default:
-		for id, sequence := range s.reportsOf(job, shard.Shard) {
+func (q Query) listReports(l *listing, who identity.Caller, scope Scope) (err error) {
+	if allowed, err := q.mayRead(who, scope.Shard.Job); !allowed {
+		return err
+	}
+	isUnarchived := q.s.unarchived.withScope(scope, func(listed *scopeIDs) {
+		for id, sequence := range listed.sequences() {
 			l.add(id, sequence)
 		}
+	})
+	if !isUnarchived { // Its reports have no sequences.
+		l.ids, err = q.s.archive.ReportIDs(scope.Shard)
 	}
-	s.mu.Unlock()
 	slices.SortFunc(l.ids, jobs.Digest.Compare)
+	return err
 }
 
 // listJobs lists the manifests of the selected jobs, each followed by its statements. A nil filter selects up to MaxJobs, which
 // is all that a released client can store.
-func (s *Store) listJobs(l *listing, who identity.Caller, selection *gridv1.JobFilter) error {
+func (q Query) listJobs(l *listing, who identity.Caller, selection *gridv1.JobFilter) error {
 	filter, err := jobFilterFromProto(selection)
 	if err != nil {
 		return err
 	}
 	of := visibleTo(who)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.viewArchive(func(a *archiveTx) error {
-		selected := s.unarchivedOf(of)
-		if selection != nil {
-			selected = a.selectJobs(selected, of, filter)
-		} else {
-			for e := range a.newest(of, s.archivedToList(of, l.after, len(selected))) {
-				for _, k := range a.commonKeys(e.job) {
-					l.add(k.id(), s.archiveSequence(e.submitter))
-				}
-			}
+	selected, sequences := q.s.unarchived.snapshot(of)
+	if selection != nil {
+		selected, err = q.selectJobs(selected, of, filter)
+	} else if sequences.newest(of) > l.after {
+		err = q.listArchive(l, of, sequences, selected)
+	}
+	if err != nil {
+		return err
+	}
+	for _, job := range selected {
+		listed := job.records
+		if selection.GetManifestsOnly() {
+			listed = listed[:1]
 		}
-		for _, job := range selected {
-			l.add(jobs.Digest(job.ID), s.sequenceOf(job, jobs.Digest(job.ID)))
-			if selection.GetManifestsOnly() {
-				continue
-			}
-			for _, id := range job.statements {
-				l.add(id, s.sequenceOf(job, id))
-			}
-		}
-		return nil
-	})
-}
-
-// archivedToList returns how many archived jobs a listing of all jobs must read. The caller holds the lock.
-func (s *Store) archivedToList(of submitters, after uint64, unarchivedJobs int) int {
-	newest := uint64(firstSequence)
-	for submitter, sequence := range s.archiveSequences {
-		if of.includes(submitter) {
-			newest = max(newest, sequence)
+		for _, r := range listed {
+			l.add(r.id, cmp.Or(r.sequence, sequences.of(job.Manifest.Submitter)))
 		}
 	}
-	if newest <= after {
-		return 0
+	return nil
+}
+
+// listArchive lists as many archived jobs as fit beside a snapshot of the unarchived ones, which may have been archived since.
+func (q Query) listArchive(l *listing, of archive.Submitters, sequences archiveSequences, snapshot []*summary) error {
+	inSnapshot := make(map[jobs.JobID]bool, len(snapshot))
+	for _, job := range snapshot {
+		inSnapshot[job.ID] = true
 	}
-	return MaxJobs - unarchivedJobs
-}
-
-// sequenceOf returns the sequence of a job's manifest or statement. The caller holds the lock.
-func (s *Store) sequenceOf(job *liveJob, id jobs.Digest) uint64 {
-	if job.archived {
-		return s.archiveSequence(job.Manifest.Submitter)
+	places, err := q.s.archive.NewestPlaces(of, MaxJobs-len(snapshot))
+	for _, p := range places {
+		if !inSnapshot[p.Key.Job()] {
+			l.add(p.Key.ID(), sequences.of(p.Submitter))
+		}
 	}
-	return s.scopes[unarchived].ids[id]
-}
-
-func (s *Store) archiveSequence(submitter jobs.KeyID) uint64 {
-	return max(firstSequence, s.archiveSequences[submitter])
-}
-
-// relistArchive makes the next listings include a submitter's archived jobs. The caller holds the lock.
-func (s *Store) relistArchive(submitter jobs.KeyID) {
-	s.cursor.sequence++
-	s.archiveSequences[submitter] = s.cursor.sequence
+	return err
 }

@@ -1,95 +1,87 @@
 package records
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"go.etcd.io/bbolt"
-	"google.golang.org/protobuf/proto"
-
+	"idlegrid/agent/peer/records/internal/dbfile"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// load reads chains, then the jobs that are not archived; what is in memory already stays as it is. Signatures were checked when the
-// records came in. A record that no longer decodes ends the start with its key. It returns the records that are for
-// learn. The caller holds the lock or is alone.
-func (s *Store) load(now time.Time) (known []Record, err error) {
-	return s.loadFrom(now, func(tx *bbolt.Tx, visit func(k, v []byte) error) error {
-		if err := tx.Bucket(bucketChains).ForEach(s.loadChain); err != nil {
-			return err
-		}
-		tallies := tx.Bucket(bucketTallies)
-		return tx.Bucket(bucketRecords).ForEach(func(k, v []byte) error {
-			if tally := tallies.Get(k[:min(len(k), len(jobs.JobID{}))]); tally != nil {
-				return s.db.countMapped(tx, len(v)+len(tally))
-			}
-			return visit(k, v)
-		})
-	})
+// storedJob is a job as it was read from the file. Its signatures were checked when the records came in.
+type storedJob struct {
+	id         jobs.JobID
+	manifest   *manifest.Manifest // nil if the records were written while their job was deleted
+	isArchived bool
+	statements []accepted
+	reports    []storedReport
+	unverified []Offer // stored by a release that did not know their type
 }
 
-// loadFrom is load for the entries of bucketRecords that each visits.
-func (s *Store) loadFrom(now time.Time, each func(tx *bbolt.Tx, visit func(k, v []byte) error) error) (known []Record, err error) {
-	var stale []jobs.JobID
-	var reports []storedReport
-	err = s.db.View(func(tx *bbolt.Tx) error {
-		return each(tx, func(k, v []byte) error {
-			if err := s.db.countMapped(tx, len(v)); err != nil {
+// storedReport describes a report without its content, because a job's reports may not fit into memory together.
+type storedReport struct {
+	key         stored.Key
+	charge      charge
+	firstBundle uint64
+}
+
+// decodeEntry decodes a stored record, and checks the rest of its key. It returns the key under which this release would store it,
+// unless the type is unknown.
+func decodeEntry(db *dbfile.DB, e stored.Entry) (accepted, error) {
+	a, err := decodePayload(Record(e.Record), e.Key.ID())
+	if err != nil {
+		return accepted{}, stored.Undecodable(e.Key, err)
+	}
+	if a.key.Kind() == stored.KindLater {
+		a.key = e.Key // A newer release may have stored it under a kind of its own.
+	}
+	if a.job != e.Key.Job() || a.key != e.Key && e.Key.Kind() != stored.KindLater {
+		return accepted{}, db.MarkDamaged(fmt.Errorf("record %s is stored under the wrong key", a.id))
+	}
+	return a, nil
+}
+
+// readJob reads all records of a job. It changes nothing in the set.
+func (s *jobSet) readJob(id jobs.JobID) (*storedJob, error) {
+	job := &storedJob{id: id}
+	return stored.View(s.db, func(tx *stored.Tx) (*storedJob, error) {
+		job.isArchived = tx.IsArchived(id)
+		return job, tx.Each(id[:], func(e stored.Entry) error {
+			switch a, err := decodeEntry(s.db, e); {
+			case err == nil && a.key == e.Key:
+				job.add(a)
+			case e.Key.Kind() == stored.KindLater && !errors.Is(err, ErrDamaged):
+				job.unverified = append(job.unverified, Offer{Record: Record(e.Record)})
+			default:
 				return err
-			}
-			a, err := s.loadOne(k, v)
-			if err != nil && isLater(k) { // nobody has looked yet whether it is a record of its type at all
-				s.log.Info("a record that was kept before its type was known makes no sense", "key", fmt.Sprintf("%x", k), "err", err)
-				return nil
-			}
-			if err != nil {
-				return jobs.Errorf(jobs.Corrupt, "read record %x: %w", k, err)
-			}
-			if _, unread := a.payload.(later); isLater(k) && !unread {
-				known = append(known, a.Record)
-				return nil
-			}
-			if r, ok := a.payload.(*record.Report); ok && s.jobs[a.job] != nil {
-				reports = append(reports, storedReport{a.key, firstBundle(r)})
-				return nil
-			}
-			s.applyStored(a, now)
-			if !s.known(a.job) && !slices.Contains(stale, a.job) {
-				stale = append(stale, a.job)
 			}
 			return nil
 		})
 	})
-	if err == nil {
-		err = s.loadReports(reports, now)
-	}
-	if jobs.KindOf(err) == jobs.Corrupt {
-		err = s.db.markDamaged(err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = s.forget(stale...)
-	var displaced []key
-	for a := range s.used { // where the process ended between keeping a record and erasing what gave way to it
-		var e error
-		displaced, e = s.displace(a, displaced)
-		err = errors.Join(err, e)
-	}
-	return known, errors.Join(err, s.erase(displaced))
 }
 
-// storedReport is a report of a live job that is not in memory yet.
-type storedReport struct {
-	key         key
-	firstBundle uint64
+// add takes the records in the order of their keys, which begins with the manifest.
+func (j *storedJob) add(a accepted) {
+	if m, ok := a.payload.(*manifest.Manifest); ok {
+		j.manifest = m
+		return
+	}
+	if j.manifest == nil {
+		return
+	}
+	a.chargeTo(j.manifest)
+	if r, ok := a.payload.(*record.Report); ok {
+		j.reports = append(j.reports, storedReport{a.key, a.charge, firstBundle(r)})
+	} else {
+		j.statements = append(j.statements, a)
+	}
 }
 
 func firstBundle(r *record.Report) uint64 {
@@ -99,123 +91,75 @@ func firstBundle(r *record.Report) uint64 {
 	return r.Bundles[0].Bundle
 }
 
-// loadReports applies reports in the order of their units, so that bundles are finished, and can be unloaded, one after another.
-// No transaction may be open, because a ledger may read earlier reports again.
-func (s *Store) loadReports(reports []storedReport, now time.Time) error {
-	slices.SortFunc(reports, func(a, b storedReport) int {
-		return cmp.Or(bytes.Compare(a.key[:32], b.key[:32]), cmp.Compare(a.firstBundle, b.firstBundle))
-	})
-	for _, r := range reports {
-		var a accepted
-		err := s.db.View(func(tx *bbolt.Tx) (err error) {
-			value := tx.Bucket(bucketRecords).Get(r.key[:])
-			if a, err = s.loadOne(r.key[:], value); err != nil {
-				return err
-			}
-			return s.db.countMapped(tx, len(value))
-		})
-		if jobs.KindOf(err) == jobs.NotFound { // It was displaced while Sweep was loading.
-			continue
-		} else if err != nil {
-			return err
+// installLocked adds a stored job to the set, in place of an earlier copy. The job is whole even after an error, because a ledger is
+// rebuilt when it is needed. Records are displaced if a process ended between adding one and deleting those that it had displaced.
+func (s *jobSet) installLocked(from *storedJob) (displaced []stored.Key, err error) {
+	if old := s.jobs[from.id]; old != nil {
+		s.removeLocked(old)
+	}
+	job := s.createLocked(from.id, from.manifest)
+	for _, a := range from.statements {
+		if !a.isLateCancel(s.revoked, job.Manifest) {
+			job.add(a)
 		}
-		s.applyStored(a, now)
+	}
+	// In this order the bundles are finished, and can be unloaded, one after another.
+	slices.SortFunc(from.reports, func(a, b storedReport) int { return cmp.Compare(a.firstBundle, b.firstBundle) })
+	for _, r := range from.reports {
+		job.quotas.add(r.key.ID(), r.charge)
+		shard := job.listReport(r.key)
+		shard.loadIntoLedger(r.key.ID())
+		err = cmp.Or(err, shard.readErr)
+	}
+	for account := range job.quotas {
+		keys, displaceErr := job.displace(account)
+		displaced, err = append(displaced, keys...), cmp.Or(err, displaceErr)
+	}
+	return displaced, err
+}
+
+// repairs is the writing that remains after jobs were loaded.
+type repairs struct {
+	orphans    []jobs.JobID // have no manifest
+	displaced  []stored.Key
+	unverified []Offer
+}
+
+// load reads jobs from the file, in place of their copies in memory. A job that cannot be read stays as it was.
+func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (todo repairs, err error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, id := range ids {
+		err = cmp.Or(err, u.loadLocked(id, now, &todo))
+	}
+	return todo, err
+}
+
+func (u *unarchivedJobs) loadLocked(id jobs.JobID, now time.Time, todo *repairs) error {
+	switch job, err := u.readJob(id); {
+	case err != nil:
+		return err
+	case job.isArchived: // since the caller chose it
+	case job.manifest == nil:
+		todo.orphans = append(todo.orphans, id)
+	case pastTime(job.manifest, now):
+		u.expireLocked(id, job.manifest, now)
+	default:
+		delete(u.expired, id)
+		displaced, err := u.installLocked(job)
+		todo.displaced, todo.unverified = append(todo.displaced, displaced...), append(todo.unverified, job.unverified...)
+		return err
 	}
 	return nil
 }
 
-// learn takes in what was kept when its type was not known, and is now. Nobody has looked yet whether its author may
-// say that; what was good is kept a second time, by its kind. It tells nobody of a change.
-func (s *Store) learn(known []Record) error {
-	var add []accepted
-	for _, r := range known {
-		if s.Has(r.Envelope.ID()) {
-			continue
-		}
-		a, err := s.verify(Offer{Record: r}, s.o.Wall())
-		if err == nil {
-			err = s.reserve(a)
-		}
-		if err != nil {
-			s.log.Info("a record that was kept before its type was known does not count", "id", r.Envelope.ID(), "err", err)
-			continue
-		}
-		add = append(add, a)
+// load brings unarchived jobs from the file into memory, and repairs their records. A record whose type has become known is
+// verified, and stored a second time under its kind. OnChange is not called.
+func (s *Store) load(ids []jobs.JobID, now time.Time) error {
+	todo, loadErr := s.unarchived.load(ids, now)
+	add, _, refused, err := s.admit(todo.unverified)
+	for _, r := range refused {
+		s.log.Info("a record that was kept before its type was known does not count", "id", r.ID, "err", r.Reason)
 	}
-	if len(add) == 0 {
-		return nil
-	}
-	if err := s.write(add); err != nil {
-		return fmt.Errorf("write records: %w", err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, a := range add {
-		s.applyWritten(a)
-	}
-	return nil
-}
-
-func (s *Store) loadChain(k, v []byte) error {
-	var chain gridv1.Chain
-	err := proto.Unmarshal(v, &chain)
-	var a author
-	if err == nil {
-		a, err = s.verifyChain(chain.GetCertificates())
-	}
-	if err != nil {
-		return jobs.Errorf(jobs.Corrupt, "read the certificate chain of %x: %w", k, err)
-	}
-	s.authors[a.ID] = a
-	return nil
-}
-
-// applyStored brings a record from the disk into memory, unless its job is past its time. Records come in the
-// order of their keys, so that one whose manifest was not there before it is left over from a job that was
-// deleted.
-func (s *Store) applyStored(a accepted, now time.Time) {
-	m, ok := a.payload.(*manifest.Manifest)
-	job := s.jobs[a.job]
-	switch {
-	case ok && job == nil && pastTime(m, now):
-		s.end(a.job, m, now)
-		return
-	case !ok && job == nil:
-		return
-	case a.key[32] == byte(kindCancel) && isLate(s.revoked, a.Envelope.Signatures[0].Signer(), job.Manifest):
-		return
-	case !ok:
-		a.charge(job.Manifest)
-		s.count(a)
-	}
-	s.apply(a)
-}
-
-func (s *Store) loadOne(k, v []byte) (accepted, error) {
-	r, err := decodeStored(v)
-	if err != nil {
-		return accepted{}, err
-	}
-	a, err := decodePayload(r)
-	if err != nil {
-		return accepted{}, err
-	}
-	if _, unread := a.payload.(later); unread && len(k) == len(a.key) {
-		copy(a.key[32:37], k[32:37]) // where a later version put it, which knew its type
-	}
-	if own := string(a.key[:]) == string(k) || isLater(k) && sameBut(a.key, k); !own {
-		return accepted{}, jobs.Errorf(jobs.Corrupt, "it is stored under the wrong key")
-	}
-	if report, ok := a.payload.(*record.Report); ok {
-		a.owner = s.authors[report.Author].Owner
-	}
-	return a, nil
-}
-
-// isLater reports whether a record's type was not known when it was stored under that key.
-func isLater(k []byte) bool { return len(k) == len(key{}) && k[32] == byte(kindLater) }
-
-// sameBut reports whether a stored key is one's own but for the kind and shard.
-func sameBut(own key, k []byte) bool {
-	return len(k) == len(own) && string(own[:32]) == string(k[:32]) && string(own[37:]) == string(k[37:])
+	return cmp.Or(loadErr, errors.Join(err, s.deleteJobs(todo.orphans), s.deleteRecords(todo.displaced), s.write(context.Background(), add)))
 }

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -163,17 +163,10 @@ func (s *Store) VerifyNote(n *Note, now time.Time) error {
 // They are on disk when it returns.
 func (s *Store) SaveNotes(unit jobs.UnitID, notes ...*Note) error {
 	prefix := binary.BigEndian.AppendUint64(unit.Job[:], unit.Unit)
-	return s.update(s.db.Batch, func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketNotes)
-		var old [][]byte
-		c := b.Cursor()
-		for k, _ := c.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, _ = c.Next() {
-			old = append(old, bytes.Clone(k))
-		}
-		for _, k := range old {
-			if err := b.Delete(k); err != nil {
-				return err
-			}
+	return s.update(s.db.Batch, func(tx *stored.Tx) error {
+		b := tx.Bolt.Bucket(stored.BucketNotes)
+		if err := stored.DeletePrefix(b, prefix); err != nil {
+			return err
 		}
 		for _, n := range notes {
 			value, err := proto.Marshal(n.ToProto())
@@ -192,7 +185,7 @@ func (s *Store) SaveNotes(unit jobs.UnitID, notes ...*Note) error {
 // without it units begin anew, that is all.
 func (s *Store) Notes() (notes []*Note, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketNotes).ForEach(func(_, v []byte) error {
+		return tx.Bucket(stored.BucketNotes).ForEach(func(_, v []byte) error {
 			var p gridv1.Record
 			err := proto.Unmarshal(v, &p)
 			var n *Note

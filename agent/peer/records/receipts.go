@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
-	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -28,6 +30,7 @@ const (
 
 // holders is which agents may hold blobs, now or lately, as this peer saw them.
 type holders struct {
+	mu    sync.Mutex
 	last  map[jobs.AgentID]sighting
 	saved time.Time
 	fresh bool // some are not on disk
@@ -43,7 +46,7 @@ type sighting struct {
 // changed and every few minutes.
 func (s *Store) See(now time.Time) error {
 	members := s.o.Members()
-	s.mu.Lock()
+	s.holders.mu.Lock()
 	h := &s.holders
 	for _, m := range members {
 		if m.Eligible() {
@@ -59,11 +62,11 @@ func (s *Store) See(now time.Time) error {
 	if due {
 		values, h.fresh, h.saved = maps.Clone(h.last), false, now
 	}
-	s.mu.Unlock()
+	s.holders.mu.Unlock()
 	if !due {
 		return nil
 	}
-	return s.update(s.db.Update, func(tx *bbolt.Tx) error { return writeSeen(tx, values) })
+	return s.update(s.db.Update, func(tx *stored.Tx) error { return writeSeen(tx.Bolt, values) })
 }
 
 // forget drops those whose copies no longer count, and the oldest where there are too many.
@@ -87,11 +90,18 @@ func (h *holders) forget(now time.Time) {
 	}
 }
 
+// revoke forgets revoked agents, whose replicas do not count.
+func (h *holders) revoke(list identity.Revocations) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.last, func(id jobs.AgentID, _ sighting) bool { return list.Has(id) })
+}
+
 func writeSeen(tx *bbolt.Tx, values map[jobs.AgentID]sighting) error {
-	if err := tx.DeleteBucket(bucketSeen); err != nil {
+	if err := tx.DeleteBucket(stored.BucketSeen); err != nil {
 		return err
 	}
-	b, err := tx.CreateBucket(bucketSeen)
+	b, err := tx.CreateBucket(stored.BucketSeen)
 	if err != nil {
 		return err
 	}
@@ -107,8 +117,9 @@ func writeSeen(tx *bbolt.Tx, values map[jobs.AgentID]sighting) error {
 // loadSeen reads what See wrote. What cannot be read is as if it had not been seen. Versions before this one wrote no
 // class.
 func (s *Store) loadSeen(tx *bbolt.Tx) error {
-	return tx.Bucket(bucketSeen).ForEach(func(k, v []byte) error {
-		if id, err := jobs.KeyIDFromBytes(k); err == nil && len(v) >= 8 && !s.revoked.Has(id) {
+	s.holders.last = map[jobs.AgentID]sighting{}
+	return tx.Bucket(stored.BucketSeen).ForEach(func(k, v []byte) error {
+		if id, err := jobs.KeyIDFromBytes(k); err == nil && len(v) >= 8 && !s.o.Revoked.Has(id) {
 			seen := sighting{at: time.Unix(int64(binary.BigEndian.Uint64(v)), 0), class: peer.Office}
 			if len(v) > 8 {
 				seen.class = peer.Class(v[8])
@@ -149,13 +160,13 @@ func (s *Store) verifyReceipts(a *accepted, r *record.Report, now time.Time) err
 	}
 	members := s.o.Members()
 	counted := 0
-	s.mu.Lock()
+	s.holders.mu.Lock()
 	for _, id := range who {
 		if last, seen := s.holders.last[id]; eligible(members, id) || seen && now.Sub(last.at) <= seenFor {
 			counted++
 		}
 	}
-	s.mu.Unlock()
+	s.holders.mu.Unlock()
 	if need := peer.Needed(members); counted < need {
 		return jobs.Errorf(jobs.Unavailable, "pack %s has receipts of %d holders here, %d are needed", r.Pack.Digest, counted, need)
 	}
@@ -168,16 +179,16 @@ func eligible(members []peer.Member, id jobs.AgentID) bool {
 
 // SeenLately reports whether the copies of an agent count that may be off.
 func (s *Store) SeenLately(id jobs.AgentID, now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.holders.mu.Lock()
+	defer s.holders.mu.Unlock()
 	last, seen := s.holders.last[id]
 	return seen && now.Sub(last.at) <= seenFor
 }
 
 // Lately returns the agents whose copies of blobs count, those that are off among them, as members that may hold blobs.
 func (s *Store) Lately(now time.Time) []peer.Member {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.holders.mu.Lock()
+	defer s.holders.mu.Unlock()
 	var out []peer.Member
 	for id, last := range s.holders.last {
 		if now.Sub(last.at) <= seenFor {
@@ -210,31 +221,22 @@ func (s *Store) Holders(id jobs.Digest) (r *record.Report, holders []jobs.AgentI
 
 // AddReceipts keeps verified receipts with a report, the newest first, and returns all that are kept with it.
 func (s *Store) AddReceipts(id jobs.Digest, receipts []record.Envelope) ([]record.Envelope, error) {
-	s.mu.Lock()
-	k, ok := s.index[id]
-	s.mu.Unlock()
-	if !ok {
-		return nil, jobs.Errorf(jobs.NotFound, "no record %s is kept here", id)
+	k, err := s.Query().keyOf(id)
+	if err != nil {
+		return nil, err
 	}
-	var kept []record.Envelope
-	var readErr error // It must not fail the other changes of the transaction.
-	err := s.update(s.db.Grouped, func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketRecords)
-		r, err := s.readIn(b, k)
-		if jobs.KindOf(err) == jobs.NotFound {
-			readErr = err
-			return nil
-		} else if err != nil {
-			return err
+	var r *stored.Record
+	err = s.update(s.sharedCommit(false), func(tx *stored.Tx) (err error) {
+		if r, err = tx.Get(k); r == nil || err != nil {
+			return err // A missing record must not fail the other changes of the transaction.
 		}
-		kept = joinReceipts(receipts, r.Receipts)
-		value, err := proto.Marshal(recordToProto(Record{Envelope: r.Envelope, Receipts: kept}, nil))
-		if err != nil {
-			return err
-		}
-		return b.Put(k[:], value)
+		r.Receipts = joinReceipts(receipts, r.Receipts)
+		return tx.Put(k, *r)
 	})
-	return kept, cmp.Or(err, readErr)
+	if r == nil || err != nil {
+		return nil, cmp.Or(err, errNoRecord(id))
+	}
+	return r.Receipts, nil
 }
 
 // joinReceipts unites receipts, one for each holder, within the bound.

@@ -4,47 +4,50 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// revoked ends a job as a cancel does: its submitter has no part in the grid any more, or this peer has none.
-type revoked struct{}
-
 // Revoke takes a newer list of revoked keys: the jobs that their holders submitted are over, and their reports no longer
 // count unless they left in good order.
 func (s *Store) Revoke(list identity.Revocations) {
+	s.holders.revoke(list)
+	changes, uncancelled := s.unarchived.revoke(list)
+	if err := s.load(uncancelled, s.o.Wall()); err != nil {
+		s.log.Error("cannot reload jobs that were cancelled by a revoked key", "err", err)
+	}
+	_, outdated := s.loaded.revoke(list)
+	s.loaded.remove(outdated...)
+	s.changed(changes...)
+}
+
+// revoke applies a list of revoked keys. It also returns the jobs with a cancellation that no longer counts. They must be loaded
+// again, because other peers never accepted it.
+func (s *jobSet) revoke(list identity.Revocations) (changes []Change, uncancelled []jobs.JobID) {
 	digest := list.Digest()
-	changes := map[Change]struct{}{}
 	s.mu.Lock()
-	s.unloadArchived()
+	defer s.mu.Unlock()
 	before := s.revoked
 	s.revoked = list
-	for _, r := range list.All() {
-		delete(s.holders.last, r.Key) // its copies of blobs are none
-	}
-	for id, j := range s.jobs {
-		if !j.dead && s.endRevoked(j) {
-			changes[Change{Job: id, Ended: digest}] = struct{}{}
+	for id, job := range s.jobs {
+		if !job.cancelled && job.endIfRevoked() {
+			changes = append(changes, Change{Job: id, Ended: digest})
+		}
+		for a := range job.quotas { // Every author has one.
+			if shard := job.shards[a.shard]; shard != nil && list.Voids(a.author) && !before.Voids(a.author) {
+				shard.useLedger(func(l *ledger.Ledger) { l.Revoke(a.author) })
+				changes = append(changes, Change{Job: id})
+			}
+			if a.kind == stored.KindCancel && !before.Has(a.author) && isLate(list, a.author, job.Manifest) {
+				changes, uncancelled = append(changes, Change{Job: id}), append(uncancelled, id)
+			}
 		}
 	}
-	for a := range s.used { // all who have said something
-		job := s.jobs[a.shard.Job]
-		if job == nil || job.ledgers[a.shard.Shard] == nil || !list.Voids(a.author) || before.Voids(a.author) {
-			continue
-		}
-		job.ledgers[a.shard.Shard].Revoke(a.author)
-		changes[Change{Job: a.shard.Job}] = struct{}{}
-	}
-	for _, id := range s.lateCancels(before) {
-		changes[Change{Job: id}] = struct{}{}
-	}
-	s.mu.Unlock()
-	for c := range changes {
-		s.changed(c)
-	}
+	return changes, uncancelled
 }
 
 // isLate reports whether a cancel does not count: the job is from after its author was revoked. Of jobs from before it
@@ -54,51 +57,31 @@ func isLate(list identity.Revocations, by jobs.KeyID, m *manifest.Manifest) bool
 	return is && m.Created.After(since)
 }
 
-// lateCancels takes back the cancels that came before word that they do not count, as others never took them, and returns
-// their jobs. These are read again from disk. The caller holds the lock.
-func (s *Store) lateCancels(before identity.Revocations) (back []jobs.JobID) {
-	for a := range s.used {
-		job := s.jobs[a.shard.Job]
-		if a.kind == kindCancel && job != nil && !before.Has(a.author) && isLate(s.revoked, a.author, job.Manifest) {
-			back = append(back, job.ID)
-		}
-	}
-	s.dropJobs(func(j *liveJob) bool { return slices.Contains(back, j.ID) })
-	if len(back) == 0 {
-		return nil
-	}
-	if _, err := s.load(s.o.Wall()); err != nil {
-		s.log.Error("cannot reload jobs that were cancelled by a revoked key", "err", err)
-	}
-	return back
+func (a accepted) isLateCancel(list identity.Revocations, m *manifest.Manifest) bool {
+	return a.key.Kind() == stored.KindCancel && isLate(list, a.Envelope.Signatures[0].Signer(), m)
 }
 
-// endRevoked ends a job if somebody was revoked without whom it cannot be, and reports whether it did. The caller holds
-// the lock or is alone.
-func (s *Store) endRevoked(j *liveJob) bool {
-	if !s.revoked.Has(j.Manifest.Submitter) && !s.revoked.Has(s.o.Self) {
-		return false
+// endsJob reports whether a list cancels a job on a peer, by revoking its submitter or that peer.
+func endsJob(list identity.Revocations, self jobs.AgentID, m *manifest.Manifest) bool {
+	return list.Has(m.Submitter) || list.Has(self)
+}
+
+// endIfRevoked applies endsJob, and returns its result.
+func (j *wholeJob) endIfRevoked() bool {
+	ends := endsJob(j.set.revoked, j.set.self, j.Manifest)
+	if ends {
+		j.update(func(s *summary) { s.cancelled = true })
 	}
-	j.addCommon(commonRecord{payload: revoked{}})
-	return true
+	return ends
 }
 
 // Revoked returns the list that counts here.
-func (s *Store) Revoked() identity.Revocations {
+func (s *Store) Revoked() identity.Revocations { return s.unarchived.revocations() }
+
+func (s *jobSet) revocations() identity.Revocations {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.revoked
-}
-
-// Certified returns all whose certificates are known here, see KeepAuthor.
-func (s *Store) Certified() []identity.Caller {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []identity.Caller
-	for _, a := range s.authors {
-		out = append(out, a.Caller)
-	}
-	return out
 }
 
 // forPeople leaves out what revoked agents reported: released clients do not have the list, and count what they get.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 )
 
 // room is what an account has of its limit. Of an author who says more than that, the records with the lowest IDs stay.
@@ -26,19 +25,6 @@ func (r *room) find(id jobs.Digest) (int, bool) {
 	return slices.BinarySearchFunc(r.records, id, func(c charged, id jobs.Digest) int { return c.id.Compare(id) })
 }
 
-func (r *room) add(c charged) {
-	i, _ := r.find(c.id)
-	r.records = slices.Insert(r.records, i, c)
-	r.used += c.cost
-}
-
-func (r *room) remove(id jobs.Digest) {
-	if i, ok := r.find(id); ok {
-		r.used -= r.records[i].cost
-		r.records = slices.Delete(r.records, i, i+1)
-	}
-}
-
 // taken returns how much of the limit a new record cannot have: what goes before it, or all that is used where nothing
 // gives way, since it is the peer's own.
 func (r *room) taken(a accepted, self jobs.AgentID) (sum uint64) {
@@ -55,62 +41,45 @@ func (r *room) taken(a accepted, self jobs.AgentID) (sum uint64) {
 	return sum
 }
 
-// displace takes out of memory what an account has beyond its limit, and adds to gone where that lies on disk, for erase.
-// The caller holds the lock or is alone.
-func (s *Store) displace(from account, gone []key) ([]key, error) {
-	before := len(gone)
-	for r := s.used[from]; r != nil && r.used > r.limit && from.author != s.o.Self; {
-		n := len(r.records) - 1
-		last := r.records[n].id
-		k, ok := s.index[last]
-		if !ok || n > 0 && r.records[n-1].id == last { // another caller is about to bring it, and comes here after that
-			break
-		}
-		if err := s.drop(last, k); err != nil {
-			return gone, err
-		}
-		gone = append(gone, k)
+// quotas is the accounts of one job that have records.
+type quotas map[account]*room
+
+func (q quotas) add(id jobs.Digest, c charge) {
+	if c.cost == 0 {
+		return
 	}
-	if len(gone) > before && from.kind == kindRuling {
-		s.jobs[from.shard.Job].applyCommon() // what they overruled
+	if q[c.account] == nil {
+		q[c.account] = &room{limit: c.limit}
 	}
-	return gone, nil
+	r := q[c.account]
+	i, _ := r.find(id)
+	r.records, r.used = slices.Insert(r.records, i, charged{id, c.cost}), r.used+c.cost
 }
 
-// drop takes a record out of memory again; the caller holds the lock, and applies common records once more after a ruling.
-func (s *Store) drop(id jobs.Digest, k key) error {
-	r, err := s.read(k)
-	if err != nil {
-		return err
+func (q quotas) remove(id jobs.Digest, from account) {
+	r := q[from]
+	if r == nil {
+		return
 	}
-	a, err := decodePayload(r)
-	if err != nil {
-		return err
+	if i, ok := r.find(id); ok {
+		r.used -= r.records[i].cost
+		r.records = slices.Delete(r.records, i, i+1)
 	}
-	job := s.jobs[a.job]
-	a.charge(job.Manifest)
-	s.release(a)
-	defer delete(s.index, id) // an unloaded ledger reads the record once more
-	scope := s.scopes[a.scope()]
-	delete(scope.ids, id)
-	scope.digest = nil
-	job.statements = slices.DeleteFunc(job.statements, func(other jobs.Digest) bool { return other == id })
-	job.common = slices.DeleteFunc(job.common, func(c commonRecord) bool { return c.id == id })
-	switch p := a.payload.(type) {
-	case *record.Report:
-		s.ledger(job, p.Shard).Forget(id, p)
-	case *record.Ruling:
-		for _, l := range job.ledgers {
-			l.ForgetRuling(id, p)
-		}
+	if r.used == 0 {
+		delete(q, from)
 	}
-	return nil // a cancel or a seal gives way to another one only: what it ended stays so
 }
 
-func (j *liveJob) applyCommon() {
-	for _, l := range j.ledgers {
-		for _, c := range j.common {
-			c.applyTo(l)
+// usedInShards returns how much an account of reports has used, and how much its author has used in the job's other shards.
+func (q quotas) usedInShards(of account, shards uint32) (here, elsewhere uint64) {
+	for n := range shards {
+		switch r := q[account{shard: n, author: of.author}]; {
+		case r == nil:
+		case n == of.shard:
+			here = r.used
+		default:
+			elsewhere += r.used
 		}
 	}
+	return here, elsewhere
 }

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -39,18 +40,27 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 	if err != nil {
 		return nil, err
 	}
-	if s.store.overfillsOlderPeers(scope) {
-		if len(req.GetOffered()) == 0 {
-			return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
-				"upgrade this machine")
-		}
-		scope = unarchived
+	q := s.store.Query()
+	part, err := q.syncedPart(scope)
+	if err != nil {
+		return nil, err
 	}
-	reply := &gridv1.SyncReply{Equal: theirs == s.store.Digest(scope), NowMs: s.store.o.Clock().UnixMilli()}
+	if part != scope && len(req.GetOffered()) == 0 {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
+			"upgrade this machine")
+	}
+	ours, err := q.Digest(part)
+	if err != nil {
+		return nil, err
+	}
+	reply := &gridv1.SyncReply{Equal: theirs == ours, NowMs: s.store.o.Clock().UnixMilli()}
 	revoked := s.store.Revoked().Digest()
 	reply.Revoked = revoked[:]
 	if !reply.GetEqual() {
-		ids := s.store.IDs(scope)
+		ids, err := q.IDs(part)
+		if err != nil {
+			return nil, err
+		}
 		if len(req.GetOffered()) > 0 {
 			offered, err := idSet(req.GetOffered(), maxIDs)
 			if err != nil {
@@ -121,8 +131,10 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 		return err
 	}
 	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
-	if isPerson && scope.Reports && len(req.GetIds()) == 0 && s.store.lacksCountedReports(who, scope) {
-		return ErrKeepersOff
+	if isPerson && scope.Reports && len(req.GetIds()) == 0 {
+		if err := s.store.Query().requireCountedReports(who, scope); err != nil {
+			return err
+		}
 	}
 	if req.GetListing() != nil {
 		return s.store.sendListing(who, scope, req.GetListing(), func(reply *gridv1.PullReply) error {
@@ -136,12 +148,12 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	if err != nil {
 		return err
 	}
-	ids, err := s.store.readable(who, scope, wanted)
+	keys, err := s.store.Query().readable(who, scope, slices.Collect(maps.Keys(wanted)))
 	if err != nil {
 		return err
 	}
 	mayWait := scope.Reports || isPerson && len(wanted) > maxUrgentRecords
-	return s.store.eachBatch(stream.Context(), mayWait, s.store.keysIn(scope, ids), s.store.withChains, func(batch []*gridv1.Record) error {
+	return s.store.eachBatch(stream.Context(), mayWait, keys, s.store.authors.withChains, func(batch []*gridv1.Record) error {
 		if isPerson {
 			if batch = s.store.forPeople(batch); len(batch) == 0 {
 				return nil
@@ -151,31 +163,19 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	})
 }
 
-// readable returns those of the wanted records that are in a scope, and that a caller may read. An empty set wants all.
-func (s *Store) readable(who identity.Caller, scope Scope, wanted map[jobs.Digest]bool) (ids []jobs.Digest, err error) {
-	if len(wanted) == 0 && !scope.Reports {
-		var all listing
-		err := s.listJobs(&all, who, nil)
-		return all.ids, err
-	}
+// readable returns the keys of those wanted records that are in a scope, and that a caller may read. An empty list wants all.
+func (q Query) readable(who identity.Caller, scope Scope, wanted []jobs.Digest) ([]stored.Key, error) {
 	if scope.Reports {
-		s.mu.Lock()
-		allowed := mayRead(who, s.findJob(scope.Shard.Job))
-		s.mu.Unlock()
-		switch {
-		case !allowed:
-			return nil, nil
-		case len(wanted) == 0:
-			return s.IDs(scope), nil
+		if allowed, err := q.mayRead(who, scope.Shard.Job); !allowed {
+			return nil, err
 		}
-		return slices.Collect(maps.Keys(wanted)), nil // keysIn looks only in this shard.
 	}
-	for id := range wanted {
-		s.mu.Lock()
-		if k, ok := s.findKey(id); ok && k.kind() != kindReport && mayRead(who, s.findJob(k.job())) {
-			ids = append(ids, id)
+	if len(wanted) == 0 {
+		var all listing
+		if err := q.list(&all, who, scope, nil); err != nil {
+			return nil, err
 		}
-		s.mu.Unlock()
+		wanted = all.ids
 	}
-	return ids, nil
+	return q.keysIn(scope, visibleTo(who), wanted)
 }

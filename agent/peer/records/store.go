@@ -1,26 +1,19 @@
 package records
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
-	"maps"
-	"math/rand/v2"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"go.etcd.io/bbolt"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/dbfile"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
 )
 
 // MaxJobs bounds the jobs that a peer keeps in memory, which are the live ones that are not archived. Each is countersigned by the
@@ -81,85 +74,25 @@ type Scope struct {
 // unarchived is the scope of the manifests and statements that are always in memory.
 var unarchived = Scope{Unarchived: true}
 
-// Job is a live job.
-type Job struct {
-	ID       jobs.JobID
-	Manifest *manifest.Manifest
-	Fresh    time.Time // when the coordinator itself handed the manifest over; zero: learned otherwise
-
-	control         *record.Control // the newest; see Control
-	operatorControl *record.Control // the newest that an operator signed
-	stopped         *[]uint64       // see StoppedUnits; a pointer keeps Job comparable
-}
-
-// Store is the records of one peer.
+// Store is the records of one peer. It verifies records and joins its parts, each of which has its own lock.
 type Store struct {
 	o    Options
 	log  *slog.Logger
-	db   *database
 	boot uint64
+
+	db         *dbfile.DB
+	archive    *archive.Archive
+	unarchived *unarchivedJobs
+	loaded     *archiveCache
+	authors    *authors
+	holders    holders
+	expiry     archiveExpiry
+	allJobs    allJobsCache
 
 	senders  atomic.Int64 // calls of eachBatch in progress
 	cursors  cursorCodec
-	hours    hourCache
 	download chan struct{} // see awaitDownloadTurn
-
-	mu      sync.Mutex              // guards everything below
-	jobs    map[jobs.JobID]*liveJob // including the archived ones that are loaded
-	byAge   []*liveJob              // the jobs that are not archived, oldest first
-	authors map[jobs.KeyID]author
-	index   map[jobs.Digest]key
-	scopes  map[Scope]*scopeIDs
-	used    map[account]*room
-	// usedOfJob is what is used of all shards of a job together.
-	usedOfJob map[account]uint64
-	ended     map[jobs.JobID]ended
-	holders   holders
-	revoked   identity.Revocations
-	closed    bool
-	cursor    Cursor // after the newest record
-
-	loadedEntries int // see useLedger
-	peakRecords   int // see shrinkMaps
-
-	// archiveSequences has one sequence for all archived jobs of a submitter: that of their newest manifest or statement.
-	archiveSequences map[jobs.KeyID]uint64
-	archiveExpiry    archiveExpiry
-	allJobs          allJobsCache
-}
-
-type liveJob struct {
-	Job
-	common     []commonRecord // rulings, cancel, seal: applied to each ledger as it is made
-	statements []jobs.Digest  // IDs of all its records except the manifest and the reports
-	ledgers    map[uint32]*ledger.Ledger
-	fetched    map[jobs.Digest]bool // packs that the submitter has
-	sealed     bool
-	dead       bool
-	ended      time.Time // when this process learned that it is one of these
-	freed      bool      // its blobs may go
-	archived   bool      // it is in memory only while it is in use
-	unused     bool      // archived, and not needed since the last Trim
-}
-
-// over reports whether the job was cancelled or sealed: nothing of it runs any more.
-func (j *liveJob) over() bool { return j.dead || j.sealed }
-
-// ended is a job past its time: out of memory, still on disk.
-type ended struct {
-	expires time.Time
-	since   time.Time // when this process saw it first
-}
-
-type commonRecord struct {
-	id      jobs.Digest
-	payload payload
-}
-
-type scopeIDs struct {
-	ids    map[jobs.Digest]uint64 // with the sequence of each; see Cursor
-	newest uint64                 // the highest sequence
-	digest *jobs.Digest           // nil: must be computed again
+	closed   atomic.Bool
 }
 
 // Open opens or creates the store and reads what it holds.
@@ -174,38 +107,42 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := openDB(o.Path)
-	if err != nil {
+	s := &Store{o: o, log: o.Log.With("component", "records"), cursors: cursors, download: make(chan struct{}, 1)}
+	if s.db, err = dbfile.Open(dbfile.Options{Path: o.Path, Buckets: stored.Buckets, NoSync: o.Reader, Log: s.log}); err != nil {
 		return nil, err
 	}
-	db.bolt.NoSync, db.groups = o.Reader, o.GroupCommits && !o.Reader
-	s := &Store{
-		o: o, log: o.Log.With("component", "records"), db: db, cursors: cursors, cursor: Cursor{epoch: rand.Uint64(), sequence: firstSequence},
-		download: make(chan struct{}, 1), archiveSequences: map[jobs.KeyID]uint64{},
-		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},
-		index: map[jobs.Digest]key{}, scopes: map[Scope]*scopeIDs{unarchived: {ids: map[jobs.Digest]uint64{}}},
-		used: map[account]*room{}, usedOfJob: map[account]uint64{}, ended: map[jobs.JobID]ended{},
-		holders: holders{last: map[jobs.AgentID]sighting{}}, revoked: o.Revoked,
-	}
-	if s.boot, err = nextBoot(db, o.Wall()); err == nil {
-		failpoint.Hit("records.loading")
-		var known []Record
-		known, err = s.load(o.Wall())
-		err = errors.Join(db.View(s.loadSeen), err, s.learn(known))
-	}
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
+	if err := s.openParts(); err != nil {
+		return nil, errors.Join(err, s.db.Close())
 	}
 	return s, nil
 }
 
+func (s *Store) openParts() (err error) {
+	if s.boot, err = s.NextBoot(); err != nil {
+		return err
+	}
+	failpoint.Hit("records.loading")
+	if s.authors, err = loadAuthors(s.db, s.o.Root); err != nil {
+		return err
+	}
+	if err := s.db.View(s.loadSeen); err != nil {
+		return err
+	}
+	if s.archive, err = archive.Open(s.db, s.o.Self, s.o.Wall); err != nil {
+		return err
+	}
+	newSet := func() *jobSet { return newJobSet(s.db, s.authors, s.o.Self, s.o.Revoked, s.log) }
+	s.unarchived, s.loaded = newUnarchivedJobs(newSet()), &archiveCache{newSet()}
+	ids, err := stored.View(s.db, (*stored.Tx).UnarchivedJobs)
+	if err != nil {
+		return err
+	}
+	return s.load(ids, s.o.Wall())
+}
+
 // Close closes the file. Twice is harmless.
 func (s *Store) Close() error {
-	s.mu.Lock()
-	closed := s.closed
-	s.closed = true
-	s.mu.Unlock()
-	if closed {
+	if s.closed.Swap(true) {
 		return nil
 	}
 	return s.db.Close()
@@ -213,76 +150,3 @@ func (s *Store) Close() error {
 
 // Boot returns the number of this start of the peer: higher than that of any before.
 func (s *Store) Boot() uint64 { return s.boot }
-
-// NextBoot reserves a number above Boot and all earlier ones, for a peer that rejoins the pool without a restart.
-func (s *Store) NextBoot() (uint64, error) { return nextBoot(s.db, s.o.Wall()) }
-
-// DB is the peer's one bbolt file, for the small values of other rooms: each has a bucket of its own.
-// Prefer UpdateBucket: transactions of DB panic or block if the file is damaged.
-func (s *Store) DB() *bbolt.DB { return s.db.bolt }
-
-// known reports whether a job is live or on disk; the caller holds the lock or is alone.
-func (s *Store) known(job jobs.JobID) bool {
-	_, ok := s.ended[job]
-	return ok || s.jobs[job] != nil
-}
-
-// Keeps reports whether the records of a job are here, be it live or past its time.
-func (s *Store) Keeps(job jobs.JobID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.known(job) || s.isArchived(job)
-}
-
-// IsEmpty reports whether no job is known here: nothing came here yet, or the records were lost.
-func (s *Store) IsEmpty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.jobs)+len(s.ended) == 0 && s.archivedSince(time.Unix(0, 0)).Jobs == 0
-}
-
-func newLiveJob(id jobs.JobID, m *manifest.Manifest) *liveJob {
-	return &liveJob{Job: Job{ID: id, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
-}
-
-func compareAge(a, b *liveJob) int { return a.CompareAge(b.Job) }
-
-// CompareAge orders jobs as the store lists them, with the oldest first.
-func (j Job) CompareAge(other Job) int {
-	return cmp.Or(j.Manifest.Created.Compare(other.Manifest.Created), cmp.Compare(j.Manifest.Nonce, other.Manifest.Nonce),
-		jobs.Digest(j.ID).Compare(jobs.Digest(other.ID)))
-}
-
-// addJob makes a job live; the caller holds the lock or is alone.
-func (s *Store) addJob(id jobs.JobID, m *manifest.Manifest) {
-	job := newLiveJob(id, m)
-	i, _ := slices.BinarySearchFunc(s.byAge, job, compareAge)
-	s.jobs[id], s.byAge = job, slices.Insert(s.byAge, i, job)
-	s.endRevoked(job)
-}
-
-// dropJobs removes the selected jobs and their records from memory; the caller holds the lock.
-func (s *Store) dropJobs(selects func(*liveJob) bool) {
-	before := len(s.jobs)
-	maps.DeleteFunc(s.jobs, func(_ jobs.JobID, j *liveJob) bool { return selects(j) })
-	if len(s.jobs) == before {
-		return
-	}
-	s.byAge = slices.DeleteFunc(s.byAge, func(j *liveJob) bool { return s.jobs[j.ID] == nil })
-	common := s.scopes[unarchived]
-	for id, k := range s.index {
-		if s.jobs[k.job()] == nil {
-			delete(s.index, id)
-			delete(common.ids, id)
-		}
-	}
-	common.digest = nil
-	maps.DeleteFunc(s.scopes, func(scope Scope, _ *scopeIDs) bool { return scope.Reports && s.jobs[scope.Shard.Job] == nil })
-	maps.DeleteFunc(s.used, func(a account, _ *room) bool { return s.jobs[a.shard.Job] == nil })
-	maps.DeleteFunc(s.usedOfJob, func(a account, _ uint64) bool { return s.jobs[a.shard.Job] == nil })
-}
-
-func expired(m *manifest.Manifest, now time.Time) bool { return now.After(m.Expires) }
-
-// pastTime is expired on any clock that is right enough.
-func pastTime(m *manifest.Manifest, now time.Time) bool { return expired(m, now.Add(-ledger.Skew)) }

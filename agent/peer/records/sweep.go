@@ -1,13 +1,13 @@
 package records
 
 import (
-	"bytes"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
+	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 )
 
@@ -30,75 +30,73 @@ const (
 // It returns the jobs that ended since the last call, in whichever way, and those whose blobs can go: the deleted
 // ones and, once each, those that have been cancelled or sealed for keepOver. Of archived jobs it returns only the deleted ones.
 func (s *Store) Sweep(now time.Time) (ended, free []jobs.JobID, err error) {
-	s.mu.Lock()
-	for _, j := range s.byAge {
-		switch id := j.ID; {
-		case pastTime(j.Manifest, now):
-			ended = append(ended, id)
-			s.end(id, j.Manifest, now)
-		case j.over() && !j.freed && now.Sub(j.ended) >= keepOver:
-			j.freed = true
-			ended, free = append(ended, id), append(free, id)
-		}
-	}
-	s.dropJobs(func(j *liveJob) bool { return pastTime(j.Manifest, now) })
-	deletableBefore := s.archiveExpiry.advance(now)
-	var deleted []jobs.JobID
-	back := false
-	for id, e := range s.ended {
+	found := s.unarchived.sweep(now)
+	s.loaded.unload(func(job *wholeJob) bool { return pastTime(job.Manifest, now) })
+	archived, err := s.archive.ExpiringBetween(time.Time{}, s.expiry.advance(now))
+	deleted := slices.Concat(found.deletable, archived)
+	return slices.Concat(found.expired, found.freed), slices.Concat(found.freed, deleted), errors.Join(err, s.load(found.liveAgain, now), s.deleteJobs(deleted))
+}
+
+// swept is the unarchived jobs whose state a sweep has changed.
+type swept struct {
+	freed     []jobs.JobID // over for keepOver
+	expired   []jobs.JobID
+	liveAgain []jobs.JobID // after the clock went back; they count as expired until they are loaded
+	deletable []jobs.JobID
+}
+
+func (u *unarchivedJobs) sweep(now time.Time) (found swept) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, job := range slices.Clone(u.byAge) {
 		switch {
-		case !now.After(e.expires.Add(ledger.Skew)):
-			delete(s.ended, id)
-			back = true
-		case now.After(e.expires.Add(keepEnded)) && now.Sub(e.since) >= keepRunning:
-			delete(s.ended, id)
-			deleted = append(deleted, id)
+		case pastTime(job.Manifest, now):
+			found.expired = append(found.expired, job.ID)
+			u.expireLocked(job.ID, job.Manifest, now)
+			u.removeLocked(job)
+		case job.over() && !job.freed && now.Sub(job.endedAt) >= keepOver:
+			job.freed, found.freed = true, append(found.freed, job.ID)
 		}
 	}
-	var known []Record
-	if back {
-		known, err = s.load(now)
+	for id, e := range u.expired {
+		switch {
+		case !e.expires.Before(archive.EarliestLiveExpiry(now)):
+			found.liveAgain = append(found.liveAgain, id)
+		case now.After(e.expires.Add(keepEnded)) && now.Sub(e.since) >= keepRunning:
+			delete(u.expired, id)
+			found.deletable = append(found.deletable, id)
+		}
 	}
-	s.mu.Unlock()
-	err = errors.Join(err, s.learn(known))
-	expiredArchive, listErr := s.ArchivedBetween(time.Time{}, deletableBefore)
-	deleted = append(deleted, expiredArchive...)
-	return ended, append(free, deleted...), errors.Join(err, listErr, s.forget(deleted...))
+	return found
+}
+
+func (u *unarchivedJobs) expireLocked(id jobs.JobID, m *manifest.Manifest, now time.Time) {
+	if _, known := u.expired[id]; !known {
+		u.expired[id] = expiredJob{m.Expires, now}
+	}
 }
 
 // archiveExpiry applies keepEnded and keepRunning to the archived jobs, without any state for each of them.
 type archiveExpiry struct {
+	mu        sync.Mutex
 	confirmed time.Time // the clock showed this at least keepRunning ago, and never less since
 	pending   time.Time // the next value of confirmed
 }
 
 // advance returns the expiry before which archived jobs may be deleted.
 func (e *archiveExpiry) advance(now time.Time) time.Time {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	switch {
 	case e.pending.IsZero() || now.Before(e.pending):
-		*e = archiveExpiry{pending: now}
+		e.confirmed, e.pending = time.Time{}, now
 	case now.Sub(e.pending) >= keepRunning:
-		*e = archiveExpiry{confirmed: e.pending, pending: now}
+		e.confirmed, e.pending = e.pending, now
 	}
-	return slices.MinFunc([]time.Time{e.confirmed.Add(-ledger.Skew), now.Add(-keepEnded)}, time.Time.Compare)
+	return slices.MinFunc([]time.Time{archive.EarliestLiveExpiry(e.confirmed), now.Add(-keepEnded)}, time.Time.Compare)
 }
 
 // WithDeletableBlobs returns those of some jobs that have been archived for so long that their blobs can go. Sweep does not name them.
-func (s *Store) WithDeletableBlobs(list []jobs.JobID, now time.Time) (found []jobs.JobID) {
-	s.lookUp(func(a *archiveTx) {
-		inKeyOrder := slices.SortedFunc(slices.Values(list), func(x, y jobs.JobID) int { return bytes.Compare(x[:], y[:]) })
-		for _, job := range inKeyOrder {
-			if tally, _ := a.tally(job); tally != nil && now.Sub(time.Unix(tally.GetArchived(), 0)) >= keepOver {
-				found = append(found, job)
-			}
-		}
-	})
-	return found
-}
-
-// end notes that a job is past its time; the caller holds the lock or is alone.
-func (s *Store) end(id jobs.JobID, m *manifest.Manifest, now time.Time) {
-	if _, known := s.ended[id]; !known {
-		s.ended[id] = ended{m.Expires, now}
-	}
+func (q Query) WithDeletableBlobs(list []jobs.JobID, now time.Time) ([]jobs.JobID, error) {
+	return q.s.archive.ArchivedBy(list, now.Add(-keepOver))
 }

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"idlegrid/agent/peer/records/internal/archive"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -37,18 +40,14 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	conn = syncConn{conn, s, scope.Reports, cancel}
-	client, ours := gridv1.NewRecordsClient(conn), scope
-	if s.overfillsOlderPeers(scope) {
-		ours = unarchived
+	client, q := gridv1.NewRecordsClient(conn), s.Query()
+	part, err := q.syncedPart(scope)
+	if err != nil {
+		return nil, err
 	}
-	digest := s.Digest(ours)
-	req := &gridv1.SyncRequest{Scope: scope.toProto(), Digest: digest[:]}
-	// Who only offers has few of a shard's records, and would be told all of its IDs: when a shard gets a new steward,
-	// by each agent that worked for it.
-	if dir == Offering {
-		if ids := s.IDs(ours); len(ids) < maxIDs {
-			req.Offered = DigestsToProto(ids)
-		}
+	req, err := q.syncRequest(scope, part, dir)
+	if err != nil {
+		return nil, err
 	}
 	if err := s.pace(ctx, scope.Reports, proto.Size(req), maxMessageWait); err != nil {
 		return nil, err
@@ -60,23 +59,49 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	if reply.GetEqual() {
 		return nil, nil
 	}
-	push, want, err := compare(s.IDs(ours), reply.GetIds(), maxIDs)
+	ours, err := q.IDs(part)
+	if err != nil {
+		return nil, err
+	}
+	push, want, err := compare(ours, reply.GetIds(), maxIDs)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := q.keysIn(scope, archive.Submitters{}, push)
 	if err != nil {
 		return nil, err
 	}
 	if !scope.Reports && dir == Both {
-		return s.exchangeJobs(ctx, conn, scope, s.keysIn(scope, push), want)
+		return s.exchangeJobs(ctx, conn, scope, keys, want)
 	}
-	refused, err := s.push(ctx, client, scope, s.keysIn(scope, push))
+	refused, err := s.push(ctx, client, scope, keys)
 	if err != nil || dir == Offering || len(want) == 0 {
 		return refused, err
 	}
 	return refused, s.pull(ctx, client, &gridv1.PullRequest{Scope: scope.toProto(), Ids: want})
 }
 
+// syncRequest returns the first message of a sync of a scope, with the digest of its syncedPart.
+func (q Query) syncRequest(scope, part Scope, dir Direction) (*gridv1.SyncRequest, error) {
+	digest, err := q.Digest(part)
+	if err != nil {
+		return nil, err
+	}
+	req := &gridv1.SyncRequest{Scope: scope.toProto(), Digest: digest[:]}
+	if dir != Offering {
+		return req, nil
+	}
+	// A worker has few of a shard's reports. Without its list, a new steward would send all IDs to each worker.
+	ids, err := q.IDs(part)
+	if len(ids) < maxIDs {
+		req.Offered = DigestsToProto(ids)
+	}
+	return req, err
+}
+
 // exchangeJobs finishes a sync of manifests and statements, given the records that only this store lists and those that only the
 // peer lists. Either side may have archived a job that the other lists.
-func (s *Store) exchangeJobs(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, onlyOurs []key, onlyTheirs [][]byte) ([]Refusal, error) {
+func (s *Store) exchangeJobs(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, onlyOurs []stored.Key, onlyTheirs [][]byte) ([]Refusal, error) {
 	client := gridv1.NewRecordsClient(conn)
 	if scope.Unarchived {
 		var err error
@@ -92,13 +117,31 @@ func (s *Store) exchangeJobs(ctx context.Context, conn grpc.ClientConnInterface,
 	if err != nil {
 		return refused, err
 	}
-	has := func(id []byte) bool { return s.Has(jobs.Digest(id)) }
-	want := slices.DeleteFunc(onlyTheirs, has)
+	want, err := s.Query().missing(onlyTheirs)
+	if err != nil {
+		return refused, err
+	}
 	defer s.awaitDownloadTurn(ctx, len(want))()
-	if want = slices.DeleteFunc(want, has); len(want) == 0 {
-		return refused, nil
+	if want, err = s.Query().missing(want); len(want) == 0 {
+		return refused, err
 	}
 	return refused, s.pull(ctx, client, &gridv1.PullRequest{Scope: scope.toProto(), Ids: want})
+}
+
+// missing returns those of some manifests and statements that are not stored.
+func (q Query) missing(ids [][]byte) ([][]byte, error) {
+	missing, err := idSet(ids, maxIDs)
+	if err != nil {
+		return nil, err
+	}
+	places, err := q.locate(slices.Collect(maps.Keys(missing)))
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range places {
+		delete(missing, p.Key.ID())
+	}
+	return DigestsToProto(slices.Collect(maps.Keys(missing))), nil
 }
 
 // compare returns which of our sorted IDs a peer lacks and which of its IDs we lack, as far as its list tells.

@@ -1,139 +1,81 @@
 package records
 
 import (
-	"maps"
-	"math"
+	"cmp"
 	"slices"
 
-	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
 
-// Job returns a live job. A job past its time is not found, even before Sweep forgets it.
+// Job returns a live job. An expired job is not found, even before Sweep forgets it. Any error of another kind than jobs.NotFound is
+// an ErrRead.
 func (s *Store) Job(id jobs.JobID) (Job, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.findJob(id)
-	if j == nil || expired(j.Manifest, s.o.Wall()) {
-		return Job{}, jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
+	job, err := s.Query().unexpiredSummary(id)
+	if err != nil {
+		return Job{}, err
 	}
-	return j.Job, nil
+	return job.Job, nil
 }
 
-// Runnable returns nil if units of a job may start: it is live here, and neither cancelled nor sealed.
+// Runnable returns nil if units of a job may start: it is live here, and neither cancelled nor sealed. Such a job is in memory, so
+// even an ErrRead means that it is not runnable.
 func (s *Store) Runnable(id jobs.JobID) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.findJob(id)
-	switch {
-	case j == nil || expired(j.Manifest, s.o.Wall()):
-		return jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
-	case j.dead:
+	switch job, err := s.Query().unexpiredSummary(id); {
+	case err != nil:
+		return err
+	case job.cancelled:
 		return jobs.Errorf(jobs.Expired, "job %s was cancelled, or the key of its submitter or of this machine revoked", id.Short())
-	case j.sealed:
+	case job.sealed:
 		return jobs.Errorf(jobs.Expired, "job %s is sealed: its submitter has the results", id.Short())
 	}
 	return nil
 }
 
-// Over says how a live job ended before its time.
-func (s *Store) Over(id jobs.JobID) (cancelled, sealed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if j := s.findJob(id); j != nil {
-		return j.dead, j.sealed
-	}
-	return false, false
-}
-
-// Fetched reports whether the submitter of a live job has stated that it has a pack.
-func (s *Store) Fetched(id jobs.JobID, pack jobs.Digest) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.findJob(id)
-	return j != nil && j.fetched[pack]
-}
-
-// Expired reports whether a job that is known here is past its time, as the last Sweep saw it.
+// Expired reports whether an unarchived job is past its time, as the last Sweep saw it.
 func (s *Store) Expired(id jobs.JobID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, past := s.ended[id]
-	return past
+	_, expired := s.unarchived.state(id)
+	return expired
 }
 
-// Jobs returns the live jobs, oldest first. With runnable, only those that are neither cancelled nor sealed. Without it, the whole
-// archive is read from disk; see UnarchivedJobs, NewestJobs and FamilyOf.
-func (s *Store) Jobs(runnable bool) []Job {
-	if !runnable {
-		return s.NewestJobs(math.MaxInt)
+// RunnableJobs returns the live jobs that are neither cancelled nor sealed, oldest first.
+func (s *Store) RunnableJobs() []Job {
+	return unexpired(slices.DeleteFunc(s.unarchived.summaries(), (*summary).over), s.o.Wall())
+}
+
+// UnarchivedJobs returns the live jobs that are not archived, oldest first. A Reader archives none.
+func (s *Store) UnarchivedJobs() []Job { return unexpired(s.unarchived.summaries(), s.o.Wall()) }
+
+// withWholeJob calls use under the lock of the job's set. It loads an archived job.
+func (s *Store) withWholeJob(id jobs.JobID, use func(*wholeJob) error) (err error) {
+	if s.unarchived.with(id, func(job *wholeJob) { err = use(job) }) {
+		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.unexpired(slices.DeleteFunc(slices.Clone(s.byAge), (*liveJob).over))
-}
-
-// UnarchivedJobs returns the live jobs that are not archived, oldest first.
-func (s *Store) UnarchivedJobs() []Job {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.unexpired(s.byAge)
-}
-
-func (s *Store) unexpired(list []*liveJob) (out []Job) {
-	now := s.o.Wall()
-	out = slices.Grow(out, len(list))
-	for _, j := range list {
-		if !expired(j.Manifest, now) {
-			out = append(out, j.Job)
-		}
+	if isArchived, err := s.archive.Contains(id); !isArchived {
+		return cmp.Or(err, errNoJob(id))
 	}
-	return out
+	return s.loaded.withLoaded(id, s.o.Wall(), use)
 }
 
-// Owner returns the owner in the certificate of an author that is known here; empty: it names none.
-func (s *Store) Owner(author jobs.KeyID) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.authors[author].Owner
-}
-
-// Author returns whom the certificate that is known here of a key names.
-func (s *Store) Author(id jobs.KeyID) (who identity.Caller, known bool) {
-	a, known := s.author(id)
-	return a.Caller, known
-}
-
-// WithLedger calls f with the shard's ledger. The ledger must not leave f, and f must not block.
+// WithLedger calls f with the shard's ledger. The ledger must not leave f, and f must not block. A ledger reads reports while it is
+// used, so an ErrRead can come after f has run. The caller must then discard what f has seen.
+//
+// An archived job is loaded first, so the caller should not hold a lock that other jobs need.
 func (s *Store) WithLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := s.loadedJob(shard.Job)
-	if j == nil {
-		return jobs.Errorf(jobs.NotFound, "no live job %s is known here", shard.Job.Short())
-	}
-	if shard.Shard >= j.Manifest.Shards() {
-		return jobs.Errorf(jobs.Invalid, "job %s has %d shards, no number %d", shard.Job.Short(), j.Manifest.Shards(), shard.Shard)
-	}
-	s.useLedger(s.ledger(j, shard.Shard), f)
-	return nil
+	return s.withWholeJob(shard.Job, func(job *wholeJob) error { return job.withLedger(shard.Shard, f) })
 }
 
-// SetUnavailable replaces the set of a shard's reports whose packs are lost, see ledger.Ledger.SetUnavailable. It returns by
+// SetUnavailable replaces the set of an unarchived shard's reports whose packs are lost, see ledger.Ledger.SetUnavailable. It returns by
 // how many the open units have grown. The set is neither stored nor sent to peers.
 func (s *Store) SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool) (reopened uint64) {
 	now := s.o.Wall()
 	changed := false
-	s.mu.Lock()
-	if j := s.jobs[shard.Job]; j != nil && j.ledgers[shard.Shard] != nil {
-		l := j.ledgers[shard.Shard]
-		before := l.Counts(now).Open
-		changed = !maps.Equal(l.Unavailable(), reports)
-		l.SetUnavailable(reports)
-		reopened = max(l.Counts(now).Open, before) - before
-	}
-	s.mu.Unlock()
+	s.unarchived.with(shard.Job, func(job *wholeJob) {
+		if listed := job.shards[shard.Shard]; listed != nil {
+			changed, reopened = listed.setUnavailable(reports, now)
+		}
+	})
 	if changed {
 		s.changed(Change{Job: shard.Job})
 	}
@@ -141,38 +83,17 @@ func (s *Store) SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool)
 }
 
 // OwnShards returns the shards that hold at least one record, of the live jobs that are not archived.
-func (s *Store) OwnShards() []jobs.ShardID {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []jobs.ShardID
-	for scope := range s.scopes {
-		if scope.Reports && !s.jobs[scope.Shard.Job].archived {
-			out = append(out, scope.Shard)
-		}
-	}
-	return out
-}
+func (s *Store) OwnShards() []jobs.ShardID { return s.unarchived.shardsWithReports() }
 
-// Get returns a record with the chains of its signers, as it is offered to others.
+// Get returns a record with the chains of its signers, as it is offered to others. It finds the same records as Query.Has.
 func (s *Store) Get(id jobs.Digest) (Offer, error) {
-	s.mu.Lock()
-	k, ok := s.findKey(id)
-	s.mu.Unlock()
-	if !ok {
-		return Offer{}, jobs.Errorf(jobs.NotFound, "no record %s is kept here", id)
+	k, err := s.Query().keyOf(id)
+	if err != nil {
+		return Offer{}, err
 	}
-	r, err := s.read(k)
-	return s.withChains(r), err
-}
-
-func (s *Store) withChains(r Record) Offer {
-	o := Offer{Record: r}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, sig := range r.Envelope.Signatures {
-		if a, ok := s.authors[sig.Signer()]; ok {
-			o.Chains = append(o.Chains, a.chain)
-		}
+	r, err := stored.Read(s.db, k)
+	if r == nil {
+		return Offer{}, cmp.Or(err, errNoRecord(id))
 	}
-	return o
+	return s.authors.withChains(Record(*r)), nil
 }

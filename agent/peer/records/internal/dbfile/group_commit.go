@@ -1,4 +1,4 @@
-package records
+package dbfile
 
 import (
 	"sync"
@@ -10,11 +10,9 @@ import (
 const (
 	// batchDelay lets concurrent writers share one fsync.
 	batchDelay = time.Millisecond
-	// Under load, reports share one commit per commitInterval. A quiet store saves up to commitBurst more commits.
+	// Under load, grouped changes share one commit per commitInterval. A quiet file saves up to commitBurst more commits.
 	commitBurst    = 10
 	commitInterval = time.Second / 6
-	// urgentReports is how many of a shard's first reports never wait. They are often all that a short job has.
-	urgentReports = 16
 )
 
 // commitBudget is a token bucket of commits. Each token that is left halves the pause after a commit. Without such pauses, the
@@ -41,12 +39,12 @@ type batch struct {
 
 // Batch is Update in a transaction shared with concurrent callers, who succeed or fail together. bbolt's own Batch commits
 // in a timer's goroutine, where a panic cannot be recovered.
-func (d *database) Batch(change func(*bbolt.Tx) error) error { return d.join(change, true) }
+func (d *DB) Batch(change func(*bbolt.Tx) error) error { return d.join(change, true) }
 
 // Grouped is Batch for a change that may wait up to commitInterval.
-func (d *database) Grouped(change func(*bbolt.Tx) error) error { return d.join(change, !d.groups) }
+func (d *DB) Grouped(change func(*bbolt.Tx) error) error { return d.join(change, false) }
 
-func (d *database) join(change func(*bbolt.Tx) error, isUrgent bool) error {
+func (d *DB) join(change func(*bbolt.Tx) error, isUrgent bool) error {
 	d.mu.Lock()
 	first := d.batch == nil
 	if first {
@@ -76,7 +74,7 @@ func (b *batch) collect(due time.Time) {
 	}
 }
 
-func (d *database) commit(b *batch) {
+func (d *DB) commit(b *batch) {
 	defer close(b.done)
 	d.writer <- struct{}{}
 	defer func() { <-d.writer }()
@@ -84,7 +82,7 @@ func (d *database) commit(b *batch) {
 	d.batch = nil
 	d.budget.spend(time.Now())
 	d.mu.Unlock()
-	b.err = d.transact(d.bolt.Update, func(tx *bbolt.Tx) error {
+	b.err = d.write(func(tx *bbolt.Tx) error {
 		for _, change := range b.changes {
 			if err := change(tx); err != nil {
 				return err
@@ -92,16 +90,4 @@ func (d *database) commit(b *batch) {
 		}
 		return nil
 	})
-}
-
-// mayWait reports whether records can wait for a group commit. Only reports can, except for a shard's urgentReports.
-func (s *Store) mayWait(add []accepted) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, a := range add {
-		if scope := a.scope(); !scope.Reports || s.scopes[scope] == nil || len(s.scopes[scope].ids) < urgentReports {
-			return false
-		}
-	}
-	return true
 }

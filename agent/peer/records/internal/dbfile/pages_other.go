@@ -1,6 +1,6 @@
 //go:build !linux && !windows
 
-package records
+package dbfile
 
 import (
 	"os"
