@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -182,7 +183,7 @@ func (a *Agent) keepCheckingIn(ctx context.Context) {
 			}
 			wait := peer.CheckInEvery
 			if err != nil || a.node.PacketKeyOutdated() {
-				wait, retry = retry, min(2*retry, peer.CheckInEvery)
+				wait, retry = retry, backoff.Doubling{First: checkInRetry, Max: peer.CheckInEvery}.Next(retry)
 			} else {
 				retry = checkInRetry
 			}

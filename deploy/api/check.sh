@@ -25,6 +25,7 @@ accepted=(
   '- \./jobs/calls\..*'
   '- \./jobs/notice\..*'
   # Nor are these, which agent/ and coordinator/ share.
+  '- \./jobs/backoff\..*'
   '- \./jobs/eviction\..*'
   '- \./jobs/tools\..*'
 )

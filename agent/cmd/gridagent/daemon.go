@@ -24,6 +24,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/agent/service"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/tools"
 )
 
@@ -155,8 +156,9 @@ func (d *daemon) sleeper() sleeper {
 
 // once runs the agent until ctx ends, and restarts it if its records are damaged or it cannot rejoin the pool.
 func (d *daemon) once(ctx context.Context) error {
+	retry := backoff.Doubling{First: startSoon, Max: startLate}
 	for {
-		for wait := startSoon; d.agent == nil; wait = min(2*wait, startLate) {
+		for wait := retry.First; d.agent == nil; wait = retry.Next(wait) {
 			err := d.start(ctx)
 			if err == nil {
 				break

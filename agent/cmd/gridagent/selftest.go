@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/internal/doctor"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 // A failed self-test is repeated with exponential backoff, because its cause, such as a full disk, may pass.
@@ -117,7 +118,7 @@ func (t *selfTest) run() {
 		t.log.Info("the sandbox self-test passed; " + t.jobs + " are accepted")
 	}
 	if t.err = err; err != nil {
-		t.backoff = min(max(2*t.backoff, minSelfTestRetry), maxSelfTestRetry)
+		t.backoff = backoff.Doubling{First: minSelfTestRetry, Max: maxSelfTestRetry}.Next(t.backoff)
 		t.retryAt = time.Now().Add(t.backoff)
 	}
 }

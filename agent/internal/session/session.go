@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -93,7 +94,7 @@ func run(ctx context.Context, socket string, log *slog.Logger, open func(context
 		if waitToRetry(ctx, cc, wait); ctx.Err() != nil {
 			return nil
 		}
-		wait = min(2*wait, lastRetry)
+		wait = backoff.Doubling{First: firstRetry, Max: lastRetry}.Next(wait)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/windows"
+
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -35,7 +37,8 @@ func Supervise(ctx context.Context, log *slog.Logger, helper func() error) error
 		return fmt.Errorf("find this program: %w", err)
 	}
 	_, _, _ = freeConsole.Call() // closes the console window; fails only if there is none
-	for delay := firstRetry; ; delay = min(2*delay, lastRetry) {
+	retry := backoff.Doubling{First: firstRetry, Max: lastRetry}
+	for delay := retry.First; ; delay = retry.Next(delay) {
 		started := time.Now()
 		// A program that starts during logoff shows an error dialog.
 		if ending, _, _ := systemMetrics.Call(metricShuttingDown); ending == 0 {
@@ -46,7 +49,7 @@ func Supervise(ctx context.Context, log *slog.Logger, helper func() error) error
 			log.Warn("the session helper ended", "error", err)
 		}
 		if time.Since(started) > lasting {
-			delay = firstRetry
+			delay = retry.First
 		}
 		select {
 		case <-ctx.Done():

@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/release"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -266,7 +267,7 @@ func (c *Client) checkIn(ctx context.Context) error {
 		return err
 	}
 	c.o.Log.Debug("cannot report the state of the upgrade", "err", err)
-	c.checkInRetry = min(max(2*c.checkInRetry, minCheckInRetry), maxCheckInRetry)
+	c.checkInRetry = backoff.Doubling{First: minCheckInRetry, Max: maxCheckInRetry}.Next(c.checkInRetry)
 	c.checkInAt = time.Now().Add(c.checkInRetry)
 	return c.endTurn()
 }

@@ -3,6 +3,8 @@ package wake
 import (
 	"math"
 	"time"
+
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -100,19 +102,19 @@ type Stay struct {
 	unsentAt  time.Time // when unsent last changed
 
 	handedOver bool
-	retry      backoff // of the request for sleep
-	busy       backoff // of the wait for other programs; it outlasts a sleep
+	retry      retryTimer // of the request for sleep
+	busy       retryTimer // of the wait for other programs; it outlasts a sleep
 }
 
-// backoff is a pause that doubles each time. It uses the wall clock, which runs during sleep.
-type backoff struct {
+// retryTimer is a pause that doubles each time. It uses the wall clock, which runs during sleep.
+type retryTimer struct {
 	until time.Time
 	pause time.Duration
 }
 
-func (b *backoff) start(now time.Time, least, most time.Duration) {
-	b.pause = min(max(least, 2*b.pause), most)
-	b.until = now.Round(0).Add(b.pause)
+func (t *retryTimer) start(now time.Time, least, most time.Duration) {
+	t.pause = backoff.Doubling{First: least, Max: most}.Next(t.pause)
+	t.until = now.Round(0).Add(t.pause)
 }
 
 // Slept ends a stay. It is not called if the system has only announced a sleep, so that the grid stays responsible for the PC.
@@ -175,7 +177,7 @@ func Decide(f Facts, s Stay) (Action, Stay) {
 	}
 	switch {
 	case mayHold && f.Now.Before(s.until):
-		s.held, s.handedOver, s.retry = true, false, backoff{}
+		s.held, s.handedOver, s.retry = true, false, retryTimer{}
 		return Hold, s
 	case mayHold && !s.handedOver:
 		return HandOver, s
@@ -232,7 +234,7 @@ func (s *Stay) waitUntilFree(f Facts) {
 		s.usedAt = f.Now
 		s.extend(f.Now, stayAfterWaiting)
 	case f.Offering && !s.othersWork(f):
-		s.busy = backoff{}
+		s.busy = retryTimer{}
 	case f.Now.Before(s.busy.until): // A recent wait was in vain.
 	case f.Now.Sub(s.usedAt) < timeout:
 		s.extend(f.Now, stayAfterWaiting)

@@ -141,7 +141,7 @@ func TestFreePCEndsTheBackoff(t *testing.T) {
 }
 
 func TestEndOfTheBackoffDoesNotHoldAReleasedPC(t *testing.T) {
-	s := Stay{busy: backoff{until: evening.Add(10 * time.Minute), pause: minBusyPause}}
+	s := Stay{busy: retryTimer{until: evening.Add(10 * time.Minute), pause: minBusyPause}}
 	s.Resumed(true, true, evening)
 	if released, _ := play(s, func(_ int, f *Facts, _ *Stay) { f.OthersLoad = load(true) }); released > 60 {
 		t.Errorf("the PC was held until second %d", released)

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -238,7 +239,7 @@ func (w *Waker) remember(pc *Notice, sent, answered bool) {
 	case answered:
 		h.comingUntil, h.skipUntil, h.unanswered = now.Add(startTime), time.Time{}, 0
 	case sent:
-		h.skipUntil, h.unanswered = now.Add(min(maxBackoff, minBackoff<<min(h.unanswered, 8))), h.unanswered+1
+		h.skipUntil, h.unanswered = now.Add(backoff.Doubling{First: minBackoff, Max: maxBackoff}.After(h.unanswered)), h.unanswered+1
 		clear(h.futile)
 	default:
 		h.skipUntil = now.Add(unsentBackoff)

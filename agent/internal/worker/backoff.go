@@ -7,8 +7,8 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/outbox"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -45,8 +45,8 @@ func countsAsFailedTrial(err error) bool {
 	return jobs.KindOf(err) != jobs.Exhausted && !errors.Is(err, executor.ErrSource) && !errors.Is(err, executor.ErrNoCommand)
 }
 
-// backoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
-type backoff struct {
+// jobBackoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
+type jobBackoff struct {
 	cause      fault
 	until      time.Time
 	diskFaults int // since the program last loaded
@@ -57,14 +57,14 @@ type backoff struct {
 }
 
 // begin starts a back-off. Further faults during it count as the same one, because several runs or packs often fail together.
-func (b *backoff) begin(f fault, now time.Time) {
+func (b *jobBackoff) begin(f fault, now time.Time) {
 	if now.Before(b.until) {
 		return
 	}
 	delay := faultBackoff
 	switch {
 	case f.isDiskFull():
-		delay = when.Backoff(faultBackoff, maxDiskBackoff, b.diskFaults)
+		delay = backoff.Doubling{First: faultBackoff, Max: maxDiskBackoff}.After(b.diskFaults)
 		b.diskFaults++
 	case errors.Is(f.err, executor.ErrNoCommand):
 		delay = missingCommandBackoff
@@ -78,7 +78,7 @@ func (b *backoff) begin(f fault, now time.Time) {
 }
 
 // deadline returns when the back-off ends. One for a full disk ends as soon as there is clearly more room than at the fault.
-func (b *backoff) deadline(now time.Time, room func() int64) time.Time {
+func (b *jobBackoff) deadline(now time.Time, room func() int64) time.Time {
 	if now.Before(b.until) && b.cause.isDiskFull() && room()-b.cause.room >= outbox.PackBytes {
 		b.until = time.Time{}
 	}

@@ -41,7 +41,7 @@ type job struct {
 	records.Job
 	shards  []*shard
 	program program
-	backoff backoff
+	backoff jobBackoff
 	memory  learnedMemory
 
 	refusal error // why the job does not run here; nil: it may

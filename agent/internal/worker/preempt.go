@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -50,7 +51,7 @@ func (p *preemptPolling) answered(preempting, gotWork bool, now time.Time) {
 	case gotWork:
 		p.granted, p.refusals = preempting, 0
 	case preempting:
-		p.nextAt = now.Add(when.Backoff(idleAgentsFirst, maxPreemptBackoff, p.refusals))
+		p.nextAt = now.Add(backoff.Doubling{First: idleAgentsFirst, Max: maxPreemptBackoff}.After(p.refusals))
 		p.refusals++
 	}
 }

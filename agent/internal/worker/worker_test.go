@@ -151,7 +151,7 @@ func TestDiskBackoffEndsWhenThereIsRoom(t *testing.T) {
 
 func TestBackoffDelays(t *testing.T) {
 	full, lost := jobs.Errorf(jobs.Exhausted, "full"), fmt.Errorf("test: %w", executor.ErrSource)
-	b, now := backoff{}, time.Now()
+	b, now := jobBackoff{}, time.Now()
 	for i, step := range []struct {
 		after time.Duration
 		err   error

@@ -87,7 +87,7 @@ func (c *Client) enter(ctx context.Context, m peer.Member, kind int) (leave func
 		c.transfers.Add(-1)
 		report(ctx, waiting)
 		select {
-		case <-time.After(backoff(0)):
+		case <-time.After(retryPause(0)):
 		case <-ctx.Done():
 			leavePeer()
 			return nil, context.Cause(ctx)

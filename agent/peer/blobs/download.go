@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -24,9 +25,9 @@ const (
 	maxPause  = 4 * time.Second
 )
 
-// backoff returns the pause after a number of earlier pauses, with jitter.
-func backoff(pauses int) time.Duration {
-	pause := min(busyPause<<min(pauses, 8), maxPause)
+// retryPause returns the pause after a number of earlier pauses, with jitter.
+func retryPause(pauses int) time.Duration {
+	pause := backoff.Doubling{First: busyPause, Max: maxPause}.After(pauses)
 	return pause + rand.N(pause)
 }
 
@@ -227,7 +228,7 @@ func (d *download) awaitNextRound() error {
 	select {
 	case <-d.ctx.Done():
 		return context.Cause(d.ctx)
-	case <-time.After(backoff(d.rounds)):
+	case <-time.After(retryPause(d.rounds)):
 	}
 	d.rounds++
 	d.beginRound()

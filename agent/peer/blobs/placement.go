@@ -239,7 +239,7 @@ func (p *placement) record(a answer) {
 	busyFor := time.Since(c.busySince)
 	c.cancel, c.err, c.isDone = nil, a.err, !rpc.WorthRetrying(a.err, busyFor) || busyFor > p.busyTimeout
 	if !c.isDone {
-		c.retryAt = time.Now().Add(backoff(c.refusals))
+		c.retryAt = time.Now().Add(retryPause(c.refusals))
 		c.refusals++
 	}
 	if a.err != nil {

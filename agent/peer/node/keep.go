@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -115,7 +116,7 @@ func (n *Node) keepReachable(ctx context.Context) {
 		if reply != nil {
 			return jitter(reachAgain)
 		}
-		return jitter(min(reachAgain, reachEvery<<min(failures, 10)))
+		return jitter(backoff.Doubling{First: reachEvery, Max: reachAgain}.After(failures))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -63,7 +64,7 @@ func (l *lateReports) giveToStewards(ctx context.Context) error {
 				return err
 			}
 		}
-		pause := min(max(archiveEvery, 2*l.attempts[m].pause), maxDeliveryPause)
+		pause := backoff.Doubling{First: archiveEvery, Max: maxDeliveryPause}.Next(l.attempts[m].pause)
 		l.attempts[m] = deliveryAttempt{time.Now().Add(pause), pause}
 		return nil
 	})

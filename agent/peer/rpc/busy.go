@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -86,7 +87,8 @@ func WorthRetrying(err error, elapsed time.Duration) bool {
 // last error.
 func RetryBusy(ctx context.Context, timeout time.Duration, call func() error) error {
 	var first, confirmed time.Time // the first refusal, and the last one that came from the peer for certain
-	for pause := firstBusyPause; ; pause = min(2*pause, maxBusyPause) {
+	retry := backoff.Doubling{First: firstBusyPause, Max: maxBusyPause}
+	for pause := retry.First; ; pause = retry.Next(pause) {
 		err := call()
 		if first.IsZero() {
 			first = time.Now()

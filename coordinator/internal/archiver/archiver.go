@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -79,6 +80,7 @@ func (a *Archiver) Run(ctx context.Context) {
 
 // dueJobs returns the ended jobs to count now, and plans their next attempts.
 func (a *Archiver) dueJobs() (due []records.Job) {
+	retry := backoff.Doubling{First: roundEvery, Max: maxRetryAfter}
 	now, ended := time.Now(), map[jobs.JobID]attempt{}
 	for _, job := range a.o.Store.UnarchivedJobs() {
 		if cancelled, sealed := a.o.Store.Over(job.ID); !cancelled && !sealed {
@@ -87,9 +89,9 @@ func (a *Archiver) dueJobs() (due []records.Job) {
 		next, known := a.ended[job.ID]
 		switch {
 		case !known:
-			next = attempt{now.Add(archiveAfter - roundEvery/2), roundEvery}
+			next = attempt{now.Add(archiveAfter - roundEvery/2), retry.First}
 		case !now.Before(next.due):
-			due, next = append(due, job), attempt{now.Add(next.pause), min(2*next.pause, maxRetryAfter)}
+			due, next = append(due, job), attempt{now.Add(next.pause), retry.Next(next.pause)}
 		}
 		ended[job.ID] = next
 	}

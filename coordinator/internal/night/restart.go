@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -35,7 +36,7 @@ func (r *restart) due(state jobState, wakeable []jobs.AgentID, now time.Time) bo
 	case r.began.IsZero() || state != r.state:
 		*r = restart{state: state, began: now, pause: minRestartPause, considered: map[jobs.AgentID]bool{}}
 	case now.Sub(r.began) >= r.pause:
-		r.began, r.pause = now, min(2*r.pause, maxRestartPause)
+		r.began, r.pause = now, backoff.Doubling{First: minRestartPause, Max: maxRestartPause}.Next(r.pause)
 		clear(r.considered)
 	}
 	for _, pc := range wakeable {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -49,7 +51,7 @@ func (l *listener) run(ctx context.Context) {
 		case <-ctx.Done():
 		case <-time.After(wait):
 		}
-		wait = min(2*wait, lastRetry)
+		wait = backoff.Doubling{First: firstRetry, Max: lastRetry}.Next(wait)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/manifest"
 )
 
@@ -59,7 +60,7 @@ func (f *failover) recordFailure(err error, skipUntil time.Time) time.Duration {
 	if f.failures%failuresPerSteward == 0 {
 		f.skipCurrent(skipUntil)
 	}
-	return when.Backoff(time.Second, PollInterval, f.failures/(failuresPerSteward*peer.Copies))
+	return backoff.Doubling{First: time.Second, Max: PollInterval}.After(f.failures / (failuresPerSteward * peer.Copies))
 }
 
 // Steward returns the steward that was called last, which is the one that granted the leases.

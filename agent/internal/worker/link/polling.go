@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -74,7 +75,7 @@ func (p *polling) backOff(r *gridv1.ExchangeReply, held int, sentAt, now time.Ti
 	}
 	delay := max(time.Second, min(PollInterval, time.Duration(r.GetAgainMs())*time.Millisecond))
 	if r.GetOpen() == 0 {
-		delay = when.Backoff(PollInterval, maxPollInterval, noneOpen)
+		delay = backoff.Doubling{First: PollInterval, Max: maxPollInterval}.After(noneOpen)
 		noneOpen++
 	} else if held >= steward.MaxLease/2 {
 		delay = changeDelay // The steward's limit for one agent is the cause, and it lifts as soon as results are reported.

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/record"
 )
 
@@ -250,7 +251,7 @@ func (o *Outbox) recordAnswers(ctx context.Context, p *push, refusals []records.
 			if r.refusals == 0 {
 				r.refusedSince = now
 			}
-			r.retryAt = now.Add(when.Backoff(pushRetryDelay, maxPushRetryDelay, r.refusals))
+			r.retryAt = now.Add(backoff.Doubling{First: pushRetryDelay, Max: maxPushRetryDelay}.After(r.refusals))
 			r.refusals++
 			o.startRereplication(ctx, p.to, r)
 		}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/lease"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/jobs/backoff"
 )
 
 func (p *planner) release(s *Shard, scope lease.Scope, reason lease.Reason) {
@@ -90,7 +90,7 @@ func (p *planner) starved(i int) bool {
 // Short units get as much more time as they would take to run. Stewards lease them in advance, but only while enough are left
 // for all other agents, and returning them whenever two jobs take turns would cost more than it saves.
 func (p *planner) releaseAt(s *Shard) time.Time {
-	since, wait := s.StarvedSince, when.Backoff(queueWait, longWait, s.StarvedReleases)
+	since, wait := s.StarvedSince, backoff.Doubling{First: queueWait, Max: longWait}.After(s.StarvedReleases)
 	if since.IsZero() {
 		since = p.Now
 	}

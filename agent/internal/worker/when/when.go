@@ -21,12 +21,3 @@ func Later(a, b time.Time) time.Time {
 	}
 	return b
 }
-
-// Backoff returns the delay after a number of earlier failures in a row: first, doubled for each of them, up to limit.
-func Backoff(first, limit time.Duration, earlierFailures int) time.Duration {
-	delay := first
-	for ; earlierFailures > 0 && delay < limit; earlierFailures-- {
-		delay *= 2
-	}
-	return min(delay, limit)
-}

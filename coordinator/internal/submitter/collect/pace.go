@@ -1,6 +1,10 @@
 package collect
 
-import "time"
+import (
+	"time"
+
+	"idlegrid/jobs/backoff"
+)
 
 const (
 	// pausePerUnit lengthens the pause between rounds for a large job, because each round examines all units.
@@ -64,7 +68,7 @@ func (p *pace) after(now progress, behind, advanced bool, pullTime time.Duration
 		p.retryDelay = 0
 	}
 	if behind {
-		p.retryDelay = min(max(2*p.retryDelay, minRetryDelay), maxRetryDelay)
+		p.retryDelay = backoff.Doubling{First: minRetryDelay, Max: maxRetryDelay}.Next(p.retryDelay)
 		p.retryAt = time.Now().Add(p.retryDelay)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 // After PCs were woken in vain, a client waits for minWakePause, and twice as long after each further attempt.
@@ -60,7 +61,8 @@ func (b *wakeBackoff) woke(goal wakeGoal, now time.Time) {
 		b.attempts = map[wakeGoal]wakeAttempt{}
 	}
 	if last := b.attempts[goal]; !now.Before(last.ends) {
-		b.attempts[goal] = wakeAttempt{ends: now.Add(wakeTimeout), pause: min(max(minWakePause, 2*last.pause), maxWakePause)}
+		pause := backoff.Doubling{First: minWakePause, Max: maxWakePause}.Next(last.pause)
+		b.attempts[goal] = wakeAttempt{ends: now.Add(wakeTimeout), pause: pause}
 	}
 }
 

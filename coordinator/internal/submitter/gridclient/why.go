@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -90,7 +91,7 @@ func (s *Stall) Due(done uint64) bool {
 	if now.Before(s.explainAt) {
 		return false
 	}
-	s.backoff = min(2*s.backoff, maxExplainDelay)
+	s.backoff = backoff.Doubling{First: ExplainAfter, Max: maxExplainDelay}.Next(s.backoff)
 	s.explainAt = now.Add(s.backoff)
 	return true
 }
