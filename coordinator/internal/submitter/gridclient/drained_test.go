@@ -12,7 +12,7 @@ func TestDrainedAgentsAreTheLastSources(t *testing.T) {
 	for i := range byte(5) {
 		members = append(members, peer.Member{ID: jobs.AgentID{i + 1}, Role: peer.Agent, Class: peer.AlwaysOn, Reachable: true, Draining: i > 0})
 	}
-	if from := sources(jobs.Digest{}, members, nil); len(from) != 5 || from[0].ID != members[0].ID || !from[1].Draining {
+	if from := packSources(jobs.AgentID{}, jobs.Digest{}, members, nil); len(from) != 5 || from[0].ID != members[0].ID || !from[1].Draining {
 		t.Errorf("sources of a blob: %+v", from)
 	}
 	if from, _ := recordSources(jobs.ShardID{}, members); len(from) != 1 {

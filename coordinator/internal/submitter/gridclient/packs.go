@@ -20,12 +20,8 @@ import (
 	"idlegrid/jobs/record"
 )
 
-const (
-	// maxSources bounds the agents that are asked for one blob.
-	maxSources = 64
-	// smallPack is the size up to which a pack is always read in memory.
-	smallPack = 4 << 20
-)
+// smallPack is the size up to which a pack is always read in memory.
+const smallPack = 4 << 20
 
 // FetchFile copies a program, input or package of a job into g.Blobs. It asks the coordinator if no agent supplies it.
 func (g *Client) FetchFile(ctx context.Context, job jobs.JobID, b jobs.Blob) error {
@@ -36,11 +32,7 @@ func (g *Client) FetchFile(ctx context.Context, job jobs.JobID, b jobs.Blob) err
 
 // sourcesOfFile ends with the coordinator, whose copy of a job's file saves waking PCs for it.
 func (g *Client) sourcesOfFile(b jobs.Blob) []peer.Member {
-	from := sources(b.Digest, g.Members(), nil)
-	if m, err := g.coordinatorMember(); err == nil {
-		from = append(from, m)
-	}
-	return from
+	return peer.Sources(g.ID(), b.Digest, g.Members())
 }
 
 // BlobReader returns the function with which package plan reads a job's input list and unit table.
@@ -123,32 +115,23 @@ func (g *Client) WithPack(ctx context.Context, of records.Job, report ledger.Rep
 type fetchTo func(context.Context, jobs.JobID, jobs.Blob, []peer.Member, func() (io.Writer, error)) error
 
 func (g *Client) sourcesOf(b jobs.Blob, report ledger.ReportRef) []peer.Member {
-	return sources(b.Digest, g.Members(), append(g.receiptsOf(report.ID), report.Author))
+	return packSources(g.ID(), b.Digest, g.Members(), append(g.receiptsOf(report.ID), report.Author))
 }
 
-// sources returns whom to ask for a blob: first the agents that placement names, then those likely to have it,
-// who reported it or signed for it, and then, for the pool may have changed since, all others within a bound.
-func sources(d jobs.Digest, members []peer.Member, likely []jobs.AgentID) []peer.Member {
-	for _, m := range peer.LegacyHolders(d, members) {
-		likely = append(likely, m.ID)
-	}
-	ranked := append(peer.Holders(d, members, len(members)), drainedAgents(d[:], members)...)
-	n := min(2*peer.Copies, len(ranked))
-	from := slices.Clone(ranked[:n])
-	for _, m := range slices.Concat(ranked, members) { // In this order, an agent that may be metered follows the other holders.
-		if slices.Contains(likely, m.ID) && !slices.ContainsFunc(from, func(o peer.Member) bool { return o.ID == m.ID }) {
-			from = append(from, m)
+// packSources is peer.Sources without the coordinator, which keeps no packs: its silence must not look like a holder that is off.
+// A known holder that other peers cannot reach comes last, because a call to it is likely to time out.
+func packSources(self jobs.AgentID, d jobs.Digest, members []peer.Member, known []jobs.AgentID) []peer.Member {
+	var reachable, unreachable []peer.Member
+	for _, m := range members {
+		switch {
+		case m.Role == peer.Coordinator:
+		case m.Reachable:
+			reachable = append(reachable, m)
+		case slices.Contains(known, m.ID):
+			unreachable = append(unreachable, m)
 		}
 	}
-	for _, m := range ranked[n:] {
-		if len(from) >= maxSources {
-			break
-		}
-		if !slices.Contains(likely, m.ID) {
-			from = append(from, m)
-		}
-	}
-	return from
+	return append(peer.Sources(self, d, reachable, known...), unreachable...)
 }
 
 // receiptsOf returns who signed for a report's pack. A report that is not kept here has no receipts.

@@ -9,35 +9,24 @@ import (
 	"idlegrid/jobs"
 )
 
-// The likely agents are asked early, and everybody at last: once each, within the bound.
-func TestSourcesReachHoldersOfASmallerPool(t *testing.T) {
-	member := func(n int) peer.Member {
-		id := jobs.AgentID(jobs.DigestOf(fmt.Append(nil, n)))
-		return peer.Member{ID: id, Role: peer.Agent, Class: peer.Office, Reachable: true}
-	}
-	var pool []peer.Member
-	for n := range 40 {
-		pool = append(pool, member(n))
-	}
-	d := jobs.DigestOf(nil)
-	ranked := peer.Holders(d, pool, len(pool))
-	likely := []jobs.AgentID{ranked[39].ID, ranked[0].ID, ranked[20].ID, {}}
-	got := sources(d, pool, likely)
-	seen := map[jobs.AgentID]bool{}
-	for _, m := range got {
-		seen[m.ID] = true
-	}
-	if len(got) != 40 || len(seen) != 40 {
-		t.Errorf("%d agents are asked, %d of them once, expected all 40", len(got), len(seen))
-	}
-	early := slices.IndexFunc(got, func(m peer.Member) bool { return m.ID == ranked[39].ID })
-	if got[0].ID != ranked[0].ID || early < 2*peer.Copies || early > 2*peer.Copies+1 {
-		t.Errorf("the last by rank, who reported it, is asked as number %d", early)
-	}
-	for n := range 1000 {
-		pool = append(pool, member(100+n))
-	}
-	if n := len(sources(d, pool, likely)); n != maxSources {
-		t.Errorf("%d agents are asked of a large pool, expected %d", n, maxSources)
+func TestPackSources(t *testing.T) {
+	for agents, asked := range map[int]int{40: 40, 1000: 65} {
+		pool := []peer.Member{{ID: jobs.AgentID{1}, Role: peer.Coordinator, Reachable: true}}
+		for n := range agents - 1 {
+			pool = append(pool, peer.Member{ID: jobs.AgentID(jobs.DigestOf(fmt.Append(nil, n))), Role: peer.Agent, Class: peer.Office, Reachable: true})
+		}
+		d, author := jobs.DigestOf(nil), peer.Member{ID: jobs.AgentID{2}, Role: peer.Agent, Class: peer.Office}
+		ranked := peer.Holders(d, pool, len(pool))
+		signer := ranked[len(ranked)-1].ID // It became a holder when the pool was smaller.
+		var got []jobs.AgentID
+		for _, m := range packSources(jobs.AgentID{3}, d, append(pool, author), []jobs.AgentID{signer, author.ID, {}}) {
+			if slices.Contains(got, m.ID) || m.Role == peer.Coordinator {
+				t.Errorf("%d agents: %+v is a repeated or useless source", agents, m)
+			}
+			got = append(got, m.ID)
+		}
+		if len(got) != asked || got[0] != signer || !slices.Contains(got[:1+peer.Copies], ranked[0].ID) || got[asked-1] != author.ID {
+			t.Errorf("%d agents: expected %d sources, from the signer and the assigned holders to the unreachable author: %v", agents, asked, got)
+		}
 	}
 }
