@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
@@ -162,7 +161,6 @@ func (s *Store) writeTallies(add []archival) error {
 				})
 			}
 		}
-		failpoint.Hit("records.committing")
 		return nil
 	})
 	if err != nil {

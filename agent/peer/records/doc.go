@@ -4,6 +4,21 @@
 // seal. A job is live until it expires. A peer also keeps the reports of the shards that it stewards or has worked on. Its own
 // reports are its journal.
 //
+// # Parts
+//
+// A Store verifies records, and joins three parts with separate state:
+//
+//   - Package dbfile is the database file: transactions, group commits and damage. Package stored is the format of its entries.
+//   - Package archive has the indexes, tallies and late reports of the archived jobs.
+//   - A jobSet has whole jobs in memory, with their ledgers and quotas. One set has all unarchived jobs, and another caches archived ones.
+//
+// Four rules connect them:
+//
+//  1. The unarchived jobs in memory change right after a commit, and before the next one.
+//  2. A lookup asks the unarchived jobs first and the archive second, and holds no lock of the former while it reads the latter.
+//  3. A read error is an ErrRead. It is never a missing job, a refused record or a ledger with fewer reports.
+//  4. Only evidence in the file is an ErrDamaged.
+//
 // # Adding a record
 //
 //	Store.Add ──verify──▶ one bbolt transaction (fsync) ──▶ ledger in memory ──▶ OnChange
@@ -29,8 +44,8 @@
 // # The archive
 //
 // A job that has ended and has a tally is archived. Its records stay where they are on disk, and are indexed there in the transaction
-// that writes them. They leave memory, Store.OwnShards and the scope Unarchived. Most methods read an archived job from disk without
-// keeping it. Those that need its ledgers or quotas load it, and Store.Trim unloads it. Store.SyncArchive fetches the archived jobs that
+// that writes them. They leave memory, Store.OwnShards and the scope Unarchived. A Query reads an archived job from disk without
+// keeping it. Methods that need its ledgers or quotas load it, and Store.Trim unloads it. Store.SyncArchive fetches the archived jobs that
 // a peer has missed.
 //
 // # Quotas

@@ -155,3 +155,6 @@ func (s *Store) DeleteLikeOlderRelease(job jobs.JobID) error {
 
 // ArchivePage is the length of a full list of archived jobs.
 const ArchivePage = archive.PageLength
+
+// MaxLoadedArchived bounds the archived jobs in memory.
+const MaxLoadedArchived = maxLoadedArchived

@@ -2,7 +2,6 @@ package records
 
 import (
 	"cmp"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -147,18 +146,4 @@ func (s *jobSet) apply(written []accepted) (displaced []stored.Key, err error) {
 		}
 	}
 	return displaced, err
-}
-
-// readListed reads a record that the set lists. It was committed and has not been deleted, so a file without it is damaged.
-func (s *jobSet) readListed(k stored.Key) (accepted, error) {
-	return stored.View(s.db, func(tx *stored.Tx) (accepted, error) {
-		r, err := tx.Get(k)
-		if err != nil {
-			return accepted{}, err
-		}
-		if r == nil {
-			return accepted{}, s.db.MarkDamaged(fmt.Errorf("record %s has disappeared", k.ID()))
-		}
-		return decodeEntry(s.db, stored.Entry{Key: k, Record: *r})
-	})
 }

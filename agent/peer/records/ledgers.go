@@ -122,7 +122,7 @@ func (s *shardReports) addToLedger(id jobs.Digest, r *record.Report) {
 
 // readReport reads a report for the ledger. After an error it discards the ledger, and returns nil.
 func (s *shardReports) readReport(id jobs.Digest) *record.Report {
-	a, err := s.job.set.readListed(stored.ReportKey(jobs.ShardID{Job: s.job.ID, Shard: s.number}, id))
+	a, err := s.job.read(stored.ReportKey(jobs.ShardID{Job: s.job.ID, Shard: s.number}, id))
 	if err != nil {
 		s.ledger, s.readErr = nil, err
 		return nil

@@ -47,6 +47,12 @@ func (s *Store) RunnableJobs() []Job {
 // UnarchivedJobs returns the live jobs that are not archived, oldest first. A Reader archives none.
 func (s *Store) UnarchivedJobs() []Job { return unexpired(s.unarchived.summaries(), s.o.Wall()) }
 
+// UnarchivedOver is Query.Over for the jobs that are not archived, which cannot fail.
+func (s *Store) UnarchivedOver(id jobs.JobID) (cancelled, sealed bool) {
+	s.unarchived.with(id, func(job *wholeJob) { cancelled, sealed = job.cancelled, job.sealed })
+	return cancelled, sealed
+}
+
 // withWholeJob calls use under the lock of the job's set. It loads an archived job.
 func (s *Store) withWholeJob(id jobs.JobID, use func(*wholeJob) error) (err error) {
 	if s.unarchived.with(id, func(job *wholeJob) { err = use(job) }) {

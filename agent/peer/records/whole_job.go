@@ -1,11 +1,13 @@
 package records
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -116,26 +118,57 @@ func (j *wholeJob) displace(from account) (gone []stored.Key, err error) {
 
 // drop takes a record out of memory. A cancellation or a seal is displaced only by another one, so the job stays over.
 func (j *wholeJob) drop(k stored.Key) error {
-	a, err := j.set.readListed(k)
+	a, err := j.read(k)
 	if err != nil {
 		return err
 	}
+	j.unlist(k)
 	switch p := a.payload.(type) {
 	case *record.Report:
-		shard := j.shards[p.Shard]
-		if j.set.unlistLocked(a.id, shard.scopeIDs); shard.ledger != nil {
-			shard.ledger.Forget(a.id, p)
-		}
-		return nil
+		j.shards[p.Shard].useLedger(func(l *ledger.Ledger) { l.Forget(a.id, p) })
 	case *record.Ruling:
-		j.rulings = slices.DeleteFunc(j.rulings, func(r ruling) bool { return r.id == a.id })
 		for l := range j.ledgers() {
 			l.ForgetRuling(a.id, p)
 		}
 	}
-	j.set.unlistLocked(a.id, j.set.common)
-	j.update(func(s *summary) {
-		s.records = slices.DeleteFunc(slices.Clone(s.records), func(r listedRecord) bool { return r.id == a.id })
-	})
 	return nil
+}
+
+// unlist removes a record from everything but the ledgers and quotas.
+func (j *wholeJob) unlist(k stored.Key) {
+	if k.Kind() == stored.KindReport {
+		j.set.unlistLocked(k.ID(), j.reports(k.Shard().Shard))
+		return
+	}
+	j.set.unlistLocked(k.ID(), j.set.common)
+	j.rulings = slices.DeleteFunc(j.rulings, func(r ruling) bool { return r.id == k.ID() })
+	j.update(func(s *summary) {
+		s.records = slices.DeleteFunc(slices.Clone(s.records), func(r listedRecord) bool { return r.id == k.ID() })
+	})
+}
+
+// read reads a listed record. A missing one is no evidence of damage, because it may have been displaced while the job was loaded. It
+// gives one error, and is then no longer listed, so that a sync can fetch it again.
+func (j *wholeJob) read(k stored.Key) (accepted, error) {
+	return stored.View(j.set.db, func(tx *stored.Tx) (accepted, error) {
+		r, err := tx.Get(k)
+		if err != nil {
+			return accepted{}, err
+		}
+		if r == nil {
+			j.forgetMissing(k)
+			return accepted{}, fmt.Errorf("record %s has disappeared", k.ID())
+		}
+		return decodeEntry(tx.DB, stored.Entry{Key: k, Record: *r})
+	})
+}
+
+func (j *wholeJob) forgetMissing(k stored.Key) {
+	j.unlist(k)
+	for account := range j.quotas {
+		j.quotas.remove(k.ID(), account)
+	}
+	for _, shard := range j.shards {
+		shard.ledger = nil
+	}
 }

@@ -27,7 +27,11 @@ type commitFunc func(func(*bbolt.Tx) error) error
 // update runs a transaction that writes.
 func (s *Store) update(commit commitFunc, change func(*stored.Tx) error) error {
 	return s.o.Disk.Do(func() error {
-		return commit(func(tx *bbolt.Tx) error { return change(stored.NewTx(s.db, tx)) })
+		return commit(func(tx *bbolt.Tx) error {
+			err := change(stored.NewTx(s.db, tx))
+			failpoint.Hit("records.committing")
+			return err
+		})
 	})
 }
 
@@ -68,7 +72,6 @@ func (s *Store) write(ctx context.Context, add []accepted) error {
 				current, late = s.unarchived.route(add, archived)
 				collect(s.unarchived.apply(current))
 			})
-			failpoint.Hit("records.committing")
 			return err
 		})
 	}
