@@ -27,10 +27,7 @@ const (
 // It publishes a Control record. Such a record replaces all settings, and peers have no compare-and-swap. So it reads the records
 // back, and applies the change again on top of any that another command has published meanwhile.
 func (g *Client) ChangeControl(ctx context.Context, id jobs.JobID, change func(*record.Control)) error {
-	seen := map[jobs.Digest]bool{}
-	for _, known := range g.Store.IDs(records.Scope{}) {
-		seen[known] = true
-	}
+	_, seen := g.Store.Since(records.Scope{}, records.Cursor{})
 	job, err := g.Store.Job(id)
 	if err != nil {
 		return err
@@ -52,7 +49,7 @@ func (g *Client) ChangeControl(ctx context.Context, id jobs.JobID, change func(*
 		if job, err = g.ReloadJob(ctx, job); err != nil {
 			return fmt.Errorf("confirm the change: %w", err)
 		}
-		others, err := g.newControls(id, seen)
+		others, err := g.newControls(id, &seen)
 		if err != nil {
 			return err
 		}
@@ -110,13 +107,11 @@ func (g *Client) ReloadJob(ctx context.Context, job records.Job) (records.Job, e
 	return g.Store.Job(job.ID)
 }
 
-// newControls returns a job's Control records that are not in seen, and adds all new records to seen.
-func (g *Client) newControls(job jobs.JobID, seen map[jobs.Digest]bool) (controls []record.Control, err error) {
-	for _, id := range g.Store.IDs(records.Scope{}) {
-		if seen[id] {
-			continue
-		}
-		seen[id] = true
+// newControls returns a job's Control records that were stored after a cursor, and advances the cursor.
+func (g *Client) newControls(job jobs.JobID, seen *records.Cursor) (controls []record.Control, err error) {
+	var added []jobs.Digest
+	added, *seen = g.Store.Since(records.Scope{}, *seen)
+	for _, id := range added {
 		offer, err := g.Store.Get(id)
 		if err != nil {
 			return nil, err

@@ -28,7 +28,7 @@ func (g *Client) LoadAllJobs(ctx context.Context) error {
 	if err := g.loadJobs(ctx, nil); err != nil {
 		return err
 	}
-	g.refreshedJobs.add(g.Store.Jobs(false)...)
+	g.refreshedJobs.add(g.Store.UnarchivedJobs()...)
 	return nil
 }
 
@@ -56,7 +56,7 @@ func (g *Client) RecentJobs(ctx context.Context, n uint32) ([]records.Job, error
 	if err := g.loadJobs(ctx, &gridv1.JobFilter{Recent: n, ManifestsOnly: true}); err != nil {
 		return nil, err
 	}
-	return g.Store.Jobs(false), nil
+	return g.Store.UnarchivedJobs(), nil
 }
 
 // familyFilter returns equal filters for the same jobs in any order, so that a cursor stays valid.

@@ -28,7 +28,7 @@ func (g *Client) FindJobs(ctx context.Context, names []string) ([]records.Job, e
 	if err := g.LoadNamed(ctx, names...); err != nil {
 		return nil, err
 	}
-	known := g.Store.Jobs(false)
+	known := g.Store.UnarchivedJobs()
 	var found []records.Job
 	for _, name := range names {
 		job, err := pickJob(known, name)

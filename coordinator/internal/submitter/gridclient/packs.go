@@ -157,7 +157,10 @@ var ErrHoldersOff = errors.New("it is finished, but its result is on PCs that ar
 
 // explainMissingPack returns the error for a pack that could not be fetched.
 func (g *Client) explainMissingPack(job records.Job, report ledger.ReportRef, err error) error {
-	switch kind, released := jobs.KindOf(err), g.Store.Fetched(job.ID, report.Pack.Digest); {
+	released, readErr := g.Store.Query().Fetched(job.ID, report.Pack.Digest)
+	switch kind := jobs.KindOf(err); {
+	case readErr != nil:
+		return errors.Join(readErr, err)
 	case IsLocalError(err):
 	case released && kind == jobs.NotFound:
 		return jobs.Errorf(kind, "%w", ErrEvicted)

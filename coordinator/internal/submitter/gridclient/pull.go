@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -56,7 +57,7 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 }
 
 func (g *Client) pullReports(ctx context.Context, shard jobs.ShardID) error {
-	if cancelled, sealed := g.Store.Over(shard.Job); cancelled || sealed {
+	if cancelled, sealed := g.Store.UnarchivedOver(shard.Job); cancelled || sealed {
 		if keepers := g.ShardSummary(ctx, shard).GetKeepers(); len(keepers) > 0 {
 			return g.pullArchived(ctx, shard, keepers)
 		}
@@ -103,6 +104,6 @@ func (g *Client) pullArchived(ctx context.Context, shard jobs.ShardID, keepers [
 // isSealedWithoutReports detects stewards that have never had a shard's reports. An original is sealed only after its units have run.
 func (g *Client) isSealedWithoutReports(shard jobs.ShardID) bool {
 	job, err := g.Store.Job(shard.Job)
-	_, sealed := g.Store.Over(shard.Job)
-	return sealed && err == nil && job.Manifest.Rerun == nil && len(g.Store.IDs(recordfetch.Reports(shard).Scope)) == 0
+	_, sealed := g.Store.UnarchivedOver(shard.Job)
+	return sealed && err == nil && job.Manifest.Rerun == nil && !slices.Contains(g.Store.OwnShards(), shard)
 }

@@ -232,21 +232,16 @@ func (s *Status) add(shards []standing) {
 }
 
 // Ended returns what ended a job as a whole: StateExpired, StateCancelled, StateSealed, or "".
-func (g *Client) Ended(id jobs.JobID, expires time.Time) (state string) {
-	now := time.Now()
-	if now.After(expires) {
+func (g *Client) Ended(id jobs.JobID, expires time.Time) string {
+	switch cancelled, sealed := g.Store.UnarchivedOver(id); {
+	case time.Now().After(expires):
 		return StateExpired
+	case cancelled:
+		return StateCancelled
+	case sealed:
+		return StateSealed
 	}
-	// An error means that the job was forgotten, which comes after it expired.
-	_ = g.Store.WithLedger(jobs.ShardID{Job: id}, func(l *ledger.Ledger) {
-		switch c := l.Counts(now); {
-		case c.Dead > 0:
-			state = StateCancelled
-		case c.Sealed > 0:
-			state = StateSealed
-		}
-	})
-	return state
+	return ""
 }
 
 // standing is what the stewards of a shard say of it.

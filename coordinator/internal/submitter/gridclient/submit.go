@@ -165,7 +165,7 @@ func (g *Client) CreationTime(name string) time.Time {
 	const maxAhead = 30 * time.Second // well within the clock difference that the coordinator allows
 	now := time.Now()
 	var ahead time.Duration
-	for _, job := range g.Store.Jobs(false) {
+	for _, job := range g.Store.UnarchivedJobs() {
 		if m := job.Manifest; m.Name == name && m.Submitter == g.ID() {
 			ahead = max(ahead, m.Created.Add(time.Second).Sub(now))
 		}

@@ -24,7 +24,7 @@ func (j *Job) ChangeControl(ctx context.Context, change func(*record.Control)) e
 	if err := j.client.ChangeControl(ctx, j.selected.ID, change); err != nil {
 		return err
 	}
-	for _, retry := range j.liveRuns(j.selectedAmong(j.client.Store.Jobs(false))[1:]) {
+	for _, retry := range j.liveRuns(j.selectedAmong(j.client.Store.UnarchivedJobs())[1:]) {
 		if err := j.client.ChangeControl(ctx, retry.ID, change); err != nil {
 			return fmt.Errorf("change its retry %s: %w", retry.ID.Short(), err)
 		}
@@ -54,7 +54,7 @@ func (j *Job) end(ctx context.Context, publish func(context.Context, records.Job
 			}
 		}
 	}
-	for _, retry := range j.liveRuns(j.selectedAmong(j.client.Store.Jobs(false))[1:]) {
+	for _, retry := range j.liveRuns(j.selectedAmong(j.client.Store.UnarchivedJobs())[1:]) {
 		if d, err := publish(ctx, retry); err != nil {
 			return d, err
 		}

@@ -115,7 +115,7 @@ func (j *Job) Selected() records.Job { return j.selected }
 func (j *Job) IsRetry() bool { return j.selected.ID != j.original.ID }
 
 // Runs returns the original, followed by its known retries, oldest first.
-func (j *Job) Runs() []records.Job { return j.runsAmong(j.client.Store.Jobs(false)) }
+func (j *Job) Runs() []records.Job { return j.runsAmong(j.client.Store.UnarchivedJobs()) }
 
 func (j *Job) runsAmong(known []records.Job) []records.Job {
 	runs := []records.Job{j.original}

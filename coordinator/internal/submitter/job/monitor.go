@@ -56,7 +56,7 @@ func (m *Monitor) Jobs() []*Job {
 		opened[j.selected.ID] = j
 	}
 	m.list = nil
-	for _, run := range m.client.Store.Jobs(false) {
+	for _, run := range m.client.Store.UnarchivedJobs() {
 		if opened[run.ID] == nil {
 			opened[run.ID] = Of(m.client, run, Options{KeepRetry: true})
 		}
@@ -67,7 +67,7 @@ func (m *Monitor) Jobs() []*Job {
 
 // runs returns the manifests to poll, each once.
 func (m *Monitor) runs() (runs []records.Job) {
-	retries, seen := onlyReruns(m.client.Store.Jobs(false)), map[jobs.JobID]bool{}
+	retries, seen := onlyReruns(m.client.Store.UnarchivedJobs()), map[jobs.JobID]bool{}
 	for _, j := range m.Jobs() {
 		for _, run := range j.selectedAmong(retries) {
 			if !seen[run.ID] {

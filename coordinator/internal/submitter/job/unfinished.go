@@ -67,7 +67,7 @@ func (j *Job) Unfinished(ctx context.Context, most int) (all Unfinished, _ error
 	var mu sync.Mutex // guards all
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelListings)
-	for _, run := range j.liveRuns(j.selectedAmong(j.client.Store.Jobs(false))) {
+	for _, run := range j.liveRuns(j.selectedAmong(j.client.Store.UnarchivedJobs())) {
 		if current, err := j.client.Store.Job(run.ID); err == nil { // It may have newer Stop records. An error means that it has just expired.
 			run = current
 		}

@@ -37,7 +37,7 @@ func (c check) id() jobs.JobID { return jobs.JobID(jobs.DigestOf(c.payload)) }
 
 // checks returns the known manifests that verify the job.
 func (j *Job) checks() []records.Job {
-	return slices.DeleteFunc(j.client.Store.Jobs(false), func(run records.Job) bool {
+	return slices.DeleteFunc(j.client.Store.UnarchivedJobs(), func(run records.Job) bool {
 		return !run.Manifest.IsCheckOf(j.ID()) || run.Manifest.Submitter != j.original.Manifest.Submitter
 	})
 }
