@@ -83,7 +83,7 @@ func OpenHistory(state string, log *slog.Logger) (*History, error) {
 	path, aside := filepath.Join(state, historyFile), filepath.Join(state, damagedFile)
 	db, err := openDB(path)
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) ||
-		jobs.KindOf(err) == jobs.Corrupt {
+		errors.Is(err, errPanic) {
 		log.Warn("the history is damaged; starting a new one", "err", err, "kept_as", aside)
 		if err := os.Rename(path, aside); err != nil {
 			return nil, fmt.Errorf("put the damaged history aside: %w", err)
@@ -99,7 +99,8 @@ func OpenHistory(state string, log *slog.Logger) (*History, error) {
 	}, nil
 }
 
-// openDB opens the file and reads all of it, so that what is damaged is found now.
+// openDB opens the file and reads all of it, so that damage is found now. A panic in it counts as damage, so it must call
+// only bbolt and decode nothing.
 func openDB(path string) (db *bbolt.DB, err error) {
 	var file *os.File
 	open := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
@@ -142,17 +143,19 @@ func openDB(path string) (db *bbolt.DB, err error) {
 	return db, err
 }
 
-// carefully calls what uses the file. bbolt panics where a page is not what others say it is, and the system ends who
-// reads behind a file's end: no agent is to end because of its history.
+// carefully turns a panic in use into an error with its stack, because an agent must not crash over its history. bbolt panics on an
+// inconsistent page, and faults on a truncated file.
 func carefully(use func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = jobs.Errorf(jobs.Corrupt, "%v", p)
+			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
 		}
 	}()
 	return use()
 }
+
+var errPanic = errors.New("panic")
 
 // Ran adds what happened. It does not wait for the disk.
 func (h *History) Ran(r Ran) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -334,4 +335,11 @@ func TestStoredFilesCountAsReceivedOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOurOwnPanicShowsItsStack(t *testing.T) {
+	err := carefully(func() error { panic("a bug") })
+	if err == nil || jobs.KindOf(err) == jobs.Corrupt || !strings.Contains(err.Error(), t.Name()) {
+		t.Errorf("got %v", err)
+	}
 }

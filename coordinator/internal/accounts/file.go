@@ -1,12 +1,15 @@
 package accounts
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -69,45 +72,75 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// tryOpen opens the file and reads all of it, so that nothing in it surprises anybody later.
+// tryOpen opens and loads the file. Its error is of kind jobs.Corrupt only if there is evidence of damage.
 func (b *Book) tryOpen() (err error) {
-	// bbolt panics where a page is not what others say it is, and the system ends who reads behind a file's end.
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil {
-			err = jobs.Errorf(jobs.Corrupt, "%s: %v", b.o.Path, p)
-		}
-	}()
 	_, statErr := os.Stat(b.o.Path)
 	b.made = errors.Is(statErr, fs.ErrNotExist)
-	b.db, err = bbolt.Open(b.o.Path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType})
-	isSystems := new(fs.PathError)
-	switch {
-	case errors.Is(err, bolterrors.ErrTimeout):
-		return jobs.Errorf(jobs.Exists, "%s is in use by another process", b.o.Path)
-	case errors.As(err, &isSystems):
-		if b.made {
+	if b.db, err = openVerified(b.o.Path, b.bucketReaders()); err != nil {
+		if b.made && errors.As(err, new(*fs.PathError)) {
 			_ = os.Remove(b.o.Path) // a full disk took a part of it, which the next start would find damaged
 		}
-		return fmt.Errorf("open the accounts: %w", err)
-	case err != nil:
-		return jobs.Errorf(jobs.Corrupt, "%s: %w", b.o.Path, err)
+		return err
 	}
-	err = b.db.Update(func(tx *bbolt.Tx) error {
-		for _, reader := range b.bucketReaders() {
-			if _, err := tx.CreateBucketIfNotExists(reader.bucket); err != nil {
+	if err := b.db.View(b.load); err != nil {
+		return errors.Join(err, b.db.Close())
+	}
+	return nil
+}
+
+// openVerified opens the file, creates the missing buckets and reads all entries. bbolt panics on an inconsistent page and faults on
+// a truncated file, so a panic in here counts as damage. For that reason it calls only bbolt, and leaves the decoding to load.
+func openVerified(path string, parts []bucketReader) (db *bbolt.DB, err error) {
+	var file *os.File
+	open := func(name string, flag int, mode os.FileMode) (*os.File, error) {
+		opened, err := os.OpenFile(name, flag, mode)
+		file = cmp.Or(file, opened) // bbolt also calls this to copy the database.
+		return opened, err
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil { // db.Close could block, because bbolt may still hold a lock.
+			db, err = nil, errors.Join(jobs.Errorf(jobs.Corrupt, "%s: %v", path, p), file.Close())
+		}
+	}()
+	db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType, OpenFile: open})
+	if err != nil {
+		return nil, openError(path, err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		for _, part := range parts {
+			bucket, err := tx.CreateBucketIfNotExists(part.bucket)
+			if err != nil {
+				return err
+			}
+			if err := bucket.ForEach(touchEntry); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if err == nil {
-		err = b.db.View(b.load)
-	}
 	if err != nil {
-		return errors.Join(err, b.db.Close())
+		return nil, errors.Join(err, db.Close())
 	}
+	return db, nil
+}
+
+// touchEntry reads every byte of an entry, which faults if it lies beyond the end of the file.
+func touchEntry(k, v []byte) error {
+	crc32.Update(crc32.ChecksumIEEE(k), crc32.IEEETable, v)
 	return nil
+}
+
+// openError classifies an error of bbolt.Open.
+func openError(path string, err error) error {
+	switch {
+	case errors.Is(err, bolterrors.ErrTimeout):
+		return jobs.Errorf(jobs.Exists, "%s is in use by another process", path)
+	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch),
+		strings.HasPrefix(err.Error(), "file size too small"): // bbolt has no error value for this.
+		return jobs.Errorf(jobs.Corrupt, "%s: %w", path, err)
+	}
+	return fmt.Errorf("open the accounts: %w", err)
 }
 
 // load reads the file into memory, but the rows, of which it sees whether they can be read.
