@@ -32,13 +32,13 @@ func (s *Steward) surveyBusyAgents(now time.Time) {
 			continue
 		}
 		var all standings
-		err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+		err := s.withLedger(shard, func(led *ledger.Ledger) {
 			if led.Counts(now).Open > 0 {
 				all = rateAgents(led, l.trials)
 			}
 		})
 		if err != nil || all == nil {
-			continue // The shard or its job has ended.
+			continue
 		}
 		budget--
 		l.doubt.surveyed = true

@@ -59,6 +59,12 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		reply.NotSteward = true
 		return reply, nil
 	}
+	if archived, err := s.isArchived(at.shard); err != nil {
+		return nil, err
+	} else if archived {
+		s.answerArchived(at.shard, ask, req.GetCheckpoints(), reply)
+		return reply, nil
+	}
 	checkpoints := s.vet(at.shard, job.Manifest, agent, req.GetCheckpoints())
 	if req.GetAside() {
 		if at.keptBy(agent) {
@@ -118,7 +124,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		s.updateOffline(at.shard, l, now)
 	}
 	ask.Others, ask.Absent = s.withSleepers(ask.Others, job.ID, l, now), s.absentFor(l, ask.Agent, now)
-	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
+	err := s.withLedger(at.shard, func(led *ledger.Ledger) {
 		counts := led.Counts(now)
 		l.onHold = job.Control().Held || job.HeldForFailures(counts)
 		if l.onHold {

@@ -164,7 +164,7 @@ func (s *Steward) aside(job records.Job, at place, who jobs.AgentID, b brought, 
 	if b.elsewhere = at.stewards[0].ID != s.o.Self; b.elsewhere {
 		l = nil
 	}
-	return s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
+	return s.withLedger(at.shard, func(led *ledger.Ledger) {
 		s.notes.prune(at.shard, job.Manifest, led, now)
 		reply.Settled = s.takeNotes(l, job.Manifest, led, who, b, true, now)
 	})
@@ -181,7 +181,7 @@ func (s *Steward) Saved(shard jobs.ShardID) map[*records.Note]bool {
 		return nil
 	}
 	out := map[*records.Note]bool{}
-	err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	err := s.withLedger(shard, func(led *ledger.Ledger) {
 		for unit, list := range units {
 			if led.Unit(unit, now).Status != ledger.Open {
 				continue
@@ -194,7 +194,7 @@ func (s *Steward) Saved(shard jobs.ShardID) map[*records.Note]bool {
 		}
 	})
 	if err != nil {
-		return nil // the job has ended
+		return nil
 	}
 	return out
 }

@@ -94,8 +94,8 @@ func (s *Steward) takeOver(now time.Time) {
 				continue
 			}
 			open := false
-			err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) { _, open = led.NextOpen(0, now) })
-			if err == nil && open { // else the job has ended just now
+			err := s.withLedger(at.shard, func(led *ledger.Ledger) { _, open = led.NextOpen(0, now) })
+			if err == nil && open {
 				s.lender(job, at, now)
 			}
 		}

@@ -58,9 +58,11 @@ func (s *Steward) updateOffline(shard jobs.ShardID, l *lender, now time.Time) {
 	if !elsewhere.Known() && before == 0 {
 		return
 	}
-	if err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { l.offline = elsewhere.Beyond(led, now) }); err != nil {
-		return // The job has just ended.
+	var offline wake.Offline
+	if err := s.withLedger(shard, func(led *ledger.Ledger) { offline = elsewhere.Beyond(led, now) }); err != nil {
+		return
 	}
+	l.offline = offline
 	l.wake.initial = l.wake.initial || l.offline.Units < before // The reports may not have come after all.
 }
 
@@ -92,12 +94,12 @@ func (s *Steward) attendToSleepers(now time.Time) {
 func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) uint64 {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return 0 // The job has just expired.
+		return 0 // The job has expired or is archived.
 	}
 	var counts ledger.Counts
 	var runaways uint64
 	l.leases.expire(now)
-	err = s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	err = s.withLedger(shard, func(led *ledger.Ledger) {
 		if counts = led.Counts(now); counts.Open > 0 {
 			runaways = l.waitingRunaways(led, now)
 		}

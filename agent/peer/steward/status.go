@@ -44,8 +44,8 @@ func (s *Steward) Stewardships() (list []Stewardship, more bool) {
 				continue
 			}
 			st := Stewardship{Job: job, Shard: n, Rank: i + 1}
-			if err := s.o.Store.WithLedger(shard, func(l *ledger.Ledger) { st.Open = l.Counts(now).Open }); err != nil {
-				continue // the job ended meanwhile
+			if err := s.withLedger(shard, func(l *ledger.Ledger) { st.Open = l.Counts(now).Open }); err != nil {
+				continue
 			}
 			st.Lent, st.Lessees = s.lent(shard, now)
 			list = append(list, st)

@@ -243,7 +243,7 @@ func (s *Steward) lender(job records.Job, at place, now time.Time) *lender {
 
 // untouched reports whether nothing of a shard was reported yet.
 func (s *Steward) untouched(shard jobs.ShardID, now time.Time) (so bool) {
-	err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	err := s.withLedger(shard, func(led *ledger.Ledger) {
 		_, units := led.Units()
 		so = led.Counts(now).Open == units
 	})

@@ -60,8 +60,8 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 	if submitter != (jobs.KeyID{}) && submitter != job.Manifest.Submitter {
 		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
 	}
-	if reply := ArchivedSummary(s.o.Store, job, scope.Shard.Shard); reply != nil {
-		return reply, nil
+	if reply, err := ReadArchivedSummary(s.o.Store, job, scope.Shard.Shard); reply != nil || err != nil {
+		return reply, err
 	}
 	members, now := s.o.Members(), time.Now()
 	reply := &gridv1.SummaryReply{Stewards: uint32(len(s.placement.stewards(scope.Shard, members)))}
@@ -106,7 +106,7 @@ func (s *Steward) addLeases(reply *gridv1.SummaryReply, req *gridv1.SummaryReque
 	for _, id := range l.leases.lessees() {
 		reply.Lessees = append(reply.Lessees, id[:])
 	}
-	return s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	return s.withLedger(shard, func(led *ledger.Ledger) {
 		reply.RunTimes = l.runTimes(led, now)
 		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
 			reply.LentUnits = s.lentUnits(l, led, shard, most, now)

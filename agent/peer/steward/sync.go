@@ -138,7 +138,7 @@ func (s *Steward) adoptLeases(shard jobs.ShardID, l *lender, leases []*gridv1.Le
 	members, now := s.o.Members(), time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	err := s.withLedger(shard, func(led *ledger.Ledger) {
 		for _, lease := range leases {
 			runs, err := heldFromProto(lease.GetRuns())
 			isLessee := func(m peer.Member) bool { return bytes.Equal(m.ID[:], lease.GetAgent()) }
@@ -157,13 +157,13 @@ func (s *Steward) adoptLeases(shard jobs.ShardID, l *lender, leases []*gridv1.Le
 func (s *Steward) adoptNotes(shard jobs.ShardID, from jobs.AgentID, list []*gridv1.Record) {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return // The job has expired.
+		return // The job has expired or is archived.
 	}
 	for part := range slices.Chunk(list, MaxNotes) {
 		b := s.vet(shard, job.Manifest, from, part)
 		now := time.Now()
 		s.mu.Lock()
-		err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+		err := s.withLedger(shard, func(led *ledger.Ledger) {
 			for _, n := range b.fresh {
 				if led.Unit(n.Unit, now).Status == ledger.Open && isUsable(n, job.Manifest, led) {
 					s.notes.add(n)

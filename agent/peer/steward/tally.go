@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"errors"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -10,23 +11,69 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// ArchivedSummary returns the summary of a shard from its job's tally, or nil if the job is not archived.
+// ArchivedSummary is ReadArchivedSummary without the error.
+//
+// Deprecated: Use ReadArchivedSummary. This function also returns nil if the archive cannot be read.
 func ArchivedSummary(store *records.Store, job records.Job, shard uint32) *gridv1.SummaryReply {
-	tally := store.ShardTally(jobs.ShardID{Job: job.ID, Shard: shard})
-	if tally == nil {
-		return nil
+	reply, _ := ReadArchivedSummary(store, job, shard) // The released signature has no error.
+	return reply
+}
+
+// ReadArchivedSummary returns the summary of a shard from its job's tally, or nil if the job is not archived.
+func ReadArchivedSummary(store *records.Store, job records.Job, shard uint32) (*gridv1.SummaryReply, error) {
+	tally, err := store.Query().ShardTally(jobs.ShardID{Job: job.ID, Shard: shard})
+	if err != nil || tally == nil {
+		return nil, err
+	}
+	cancelled, _, err := store.Query().Over(job.ID)
+	if err != nil {
+		return nil, err
 	}
 	reply := &gridv1.SummaryReply{
 		UsefulCpuUs: tally.GetUsefulCpuUs(), CpuUs: tally.GetCpuUs(), Account: tally.GetAccount(),
 		Keepers: tally.GetKeepers(), Stewards: uint32(min(len(tally.GetKeepers()), peer.Copies)),
 	}
 	units := ledger.TermsOf(job.ID, job.Manifest, shard).Units
-	if cancelled, _ := store.Over(job.ID); cancelled {
+	if cancelled {
 		reply.Dead = units
 	} else {
 		reply.Sealed = units
 	}
-	return reply
+	return reply, nil
+}
+
+func (s *Steward) isArchived(shard jobs.ShardID) (bool, error) {
+	tally, err := s.o.Store.Query().ShardTally(shard)
+	return tally != nil, err
+}
+
+// withLedger is Store.WithLedger for callers that may hold the lock. It refuses an archived job, because loading that from disk
+// would hold up the leases of all other jobs. It logs read errors, so a periodic caller need only skip the shard for this round.
+func (s *Steward) withLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
+	archived, err := s.isArchived(shard)
+	if archived {
+		return jobs.Errorf(jobs.Unavailable, "job %s has just been archived", shard.Job.Short())
+	}
+	if err == nil {
+		err = s.o.Store.WithLedger(shard, f)
+	}
+	if errors.Is(err, records.ErrRead) {
+		s.log.Warn("cannot read the ledger of a shard", "shard", shard, "err", err)
+	}
+	return err
+}
+
+// answerArchived fills in the reply to an agent that has missed the end of an archived job. No unit is open, so the agent can drop
+// all its leases and checkpoints.
+func (s *Steward) answerArchived(shard jobs.ShardID, ask Ask, checkpoints []*gridv1.Record, reply *gridv1.ExchangeReply) {
+	reply.Drop = runsToProto(ask.Held)
+	for _, p := range checkpoints[:min(len(checkpoints), MaxNotes)] {
+		if n, err := records.ReadNote(p); err != nil {
+			s.refused(shard, ask.Agent, err)
+		} else {
+			reply.Settled = append(reply.Settled, n.Unit)
+		}
+	}
 }
 
 // count answers the coordinator's request for a shard's part of a tally.

@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
@@ -42,7 +44,7 @@ func (s *Steward) addBlame(reply *gridv1.SummaryReply, shard jobs.ShardID, membe
 		ask.Others = s.withSleepers(ask.Others, shard.Job, l, now)
 	}
 	var b *blame
-	err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+	err := s.withLedger(shard, func(led *ledger.Ledger) {
 		trials.resolve(led, now)
 		if l != nil && led.Counts(now).Open > 0 {
 			b = l.assessBlame(led, ask, now)
@@ -84,6 +86,9 @@ func (s *Steward) example(report jobs.Digest) exampleFailure {
 	if err != nil {
 		s.log.Info("cannot read an example of an agent's failures", "report", report, "err", err)
 	}
+	if errors.Is(err, records.ErrRead) {
+		return exampleFailure{} // The next summary tries again.
+	}
 	example := exampleFailure{kind: failure.Kind}
 	if failure.Failed() {
 		line, _, _ := strings.Cut(failure.String(), "\n")
@@ -124,8 +129,12 @@ func (s *Steward) retireTrials() {
 			s.pastTrials[shard] = l.trials
 		}
 	}
-	maps.DeleteFunc(s.pastTrials, func(shard jobs.ShardID, _ *trialLog) bool {
-		_, err := s.o.Store.Job(shard.Job)
-		return err != nil || s.o.Store.Tally(shard.Job) != nil
-	})
+	if len(s.pastTrials) == 0 {
+		return
+	}
+	unarchived := map[jobs.JobID]bool{}
+	for _, job := range s.o.Store.UnarchivedJobs() {
+		unarchived[job.ID] = true
+	}
+	maps.DeleteFunc(s.pastTrials, func(shard jobs.ShardID, _ *trialLog) bool { return !unarchived[shard.Job] })
 }

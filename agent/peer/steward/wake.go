@@ -100,8 +100,8 @@ func (s *Steward) wakeForBacklog(shard jobs.ShardID, l *lender, now time.Time) {
 func (s *Steward) coresWanted(shard jobs.ShardID, l *lender) uint64 {
 	units := uint64(len(l.leases.backlog))
 	if len(l.leases.grants) == 0 {
-		if err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { units = l.unfinishedUnits(led, time.Now()) }); err != nil {
-			return 0 // The job has just ended.
+		if err := s.withLedger(shard, func(led *ledger.Ledger) { units = l.unfinishedUnits(led, time.Now()) }); err != nil {
+			return 0
 		}
 	}
 	return units * uint64(l.job.UnitCores())
@@ -127,8 +127,8 @@ func (s *Steward) repeatWakes(now time.Time) {
 		if budget == 0 || !mayHaveWork || l.opensIn(now) > 0 || now.Sub(l.wake.sentAt) < s.o.Lease.Period {
 			continue
 		}
-		err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { l.refreshBacklog(led, now) })
-		if err == nil && len(l.leases.backlog) > 0 { // An error means that the job has just ended.
+		err := s.withLedger(shard, func(led *ledger.Ledger) { l.refreshBacklog(led, now) })
+		if err == nil && len(l.leases.backlog) > 0 {
 			s.wakeForBacklog(shard, l, now)
 			budget--
 		}
