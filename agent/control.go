@@ -25,7 +25,10 @@ func (c *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 	if err := a.node.AllowSelf(ctx, gridv1.Control_Status_FullMethodName); err != nil {
 		return nil, err
 	}
-	reply := a.node.Status()
+	reply, err := a.node.ReadStatus()
+	if err != nil {
+		return nil, err
+	}
 	reply.Build, reply.Agent = program.VersionOf("gridagent").Version, &gridv1.AgentStatus{}
 	a.AddWork(ctx, reply.Agent)
 	list, more := a.steward.Stewardships()

@@ -38,7 +38,10 @@ func (a *Agent) passEndsOn(ctx context.Context) {
 	defer calls.Wait()
 	slots := make(chan struct{}, maxTold)
 	handleEnds(ctx, a.ends, a.steward.Sweep, func(c records.Change) {
-		offer, to := a.circleOf(c)
+		offer, to, err := a.circleOf(c)
+		if err != nil && jobs.KindOf(err) != jobs.NotFound {
+			a.log.Warn("cannot announce a change of a job; peers get it with their next sync", "job", c.Job, "err", err)
+		}
 		for _, m := range to {
 			select {
 			case <-ctx.Done():
@@ -73,17 +76,17 @@ func handleEnds(ctx context.Context, ends <-chan records.Change, sweep func(), n
 	}
 }
 
-// circleOf returns the record and whom it is for: nobody, where the job expired meanwhile.
-func (a *Agent) circleOf(c records.Change) (records.Offer, []peer.Member) {
+// circleOf returns a change's record and the peers to send it to.
+func (a *Agent) circleOf(c records.Change) (records.Offer, []peer.Member, error) {
 	job, err := a.node.Store.Job(c.Job)
 	if err != nil {
-		return records.Offer{}, nil
+		return records.Offer{}, nil, err
 	}
 	offer, err := a.node.Store.Get(cmp.Or(c.Ended, c.Control))
 	if err != nil {
-		return records.Offer{}, nil
+		return records.Offer{}, nil, err
 	}
-	return offer, a.steward.Circle(job)
+	return offer, a.steward.Circle(job), nil
 }
 
 func (a *Agent) passOn(ctx context.Context, m peer.Member, offer records.Offer) {

@@ -172,8 +172,8 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 	told := map[jobs.AgentID]error{} // what stewards said to the manifests and all else that is no report
 	for _, shard := range store.OwnShards() {
 		scope := records.Scope{Shard: shard, Reports: true}
-		digest := store.Digest(scope)
-		if store.Runnable(shard.Job) != nil || h.offered[shard] == digest {
+		digest, err := store.Query().Digest(scope) // It fails only for an archived job, which is not runnable.
+		if err != nil || store.Runnable(shard.Job) != nil || h.offered[shard] == digest {
 			continue
 		}
 		digests[shard] = digest
@@ -207,7 +207,11 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 			h.offered[shard] = digest
 			continue
 		}
-		left.Reports += uint32(len(store.IDs(records.Scope{Shard: shard, Reports: true})))
+		ids, err := store.Query().IDs(records.Scope{Shard: shard, Reports: true})
+		if err != nil {
+			h.err = err
+		}
+		left.Reports += uint32(len(ids))
 	}
 }
 
@@ -258,10 +262,10 @@ func (h *handover) mend(ctx context.Context, conn grpc.ClientConnInterface, r re
 	ctx, cancel := context.WithTimeout(ctx, leaveCall)
 	defer cancel()
 	o, err := h.agent.node.Store.Get(r.ID)
-	if r.Final || jobs.KindOf(err) == jobs.NotFound || o.Envelope.Type != record.TypeReport {
+	if r.Final || jobs.KindOf(err) == jobs.NotFound {
 		return nil
 	}
-	if err != nil {
+	if err != nil || o.Envelope.Type != record.TypeReport {
 		return err
 	}
 	report, err := record.DecodeReport(o.Envelope.Payload)

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"idlegrid/agent/internal/harvest"
 	"idlegrid/agent/internal/wake"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -106,8 +108,12 @@ func (a *Agent) progressOf(shard jobs.ShardID) (progress wake.Progress, ofOthers
 				p.ofOthers = p.ofOthers || author != a.node.ID()
 			}
 		})
+		if errors.Is(err, records.ErrRead) {
+			a.log.Warn("cannot read the progress of a shard; will retry", "shard", shard, "err", err)
+			a.progress.forget(shard.Job)
+		}
 		if err != nil {
-			return shardProgress{} // The job has just expired.
+			return shardProgress{}
 		}
 		return p
 	})

@@ -11,7 +11,7 @@ import (
 // minOnline is how many replicas of a needed blob must be online. Repair is urgent below it, and eviction never goes below it.
 const minOnline = 2
 
-// JobStates tells the state of jobs. *records.Store implements it.
+// JobStates tells the state of jobs. Over and Fetched return true only if that is certain, because it releases blobs.
 type JobStates interface {
 	Runnable(id jobs.JobID) error
 	Over(id jobs.JobID) (cancelled, sealed bool)

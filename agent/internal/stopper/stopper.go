@@ -130,17 +130,19 @@ func (s *Stopper) dueUnits(job records.Job, shard jobs.ShardID, units []uint64, 
 		}
 		return nil, false, nil
 	}
+	closed := make([]bool, len(units))
 	err = s.o.Store.WithLedger(shard, func(l *ledger.Ledger) {
-		for _, unit := range units {
-			known[unit].closed = l.Unit(unit, now).Status != ledger.Open
+		for i, unit := range units {
+			closed[i] = l.Unit(unit, now).Status != ledger.Open
 		}
 	})
 	if err != nil {
 		return nil, false, err
 	}
-	for _, unit := range units {
+	for i, unit := range units {
+		known[unit].closed = closed[i]
 		switch {
-		case known[unit].closed:
+		case closed[i]:
 		case now.Sub(known[unit].seenAt) >= time.Duration(rank+1)*lesseeTimeout, s.o.IsUnleased(shard, job.Manifest.BundleOf(unit)):
 			due = append(due, unit)
 		default:

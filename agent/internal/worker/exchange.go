@@ -127,11 +127,16 @@ func (w *Worker) acceptLeases(s *shard, granted []*gridv1.Run, now time.Time) bo
 	if len(accepted) == 0 {
 		return false
 	}
+	open := make(map[uint64][]uint64, len(accepted))
 	err := w.o.Storage.Store.WithLedger(s.id, func(l *ledger.Ledger) {
-		s.leases.SkipClosed(accepted, func(bundle uint64) []uint64 { return l.OpenUnits(bundle, now) })
+		for _, b := range accepted {
+			open[b.Number] = l.OpenUnits(b.Number, now)
+		}
 	})
-	if err != nil {
-		w.log.Debug("cannot look up leased units: the job has ended", "shard", s.id, "err", err)
+	if err == nil {
+		s.leases.SkipClosed(accepted, func(bundle uint64) []uint64 { return open[bundle] })
+	} else if jobs.KindOf(err) != jobs.NotFound {
+		w.log.Warn("cannot look up leased units; some may run twice", "shard", s.id, "err", err)
 	}
 	return s.leases.Queued() > queuedBefore
 }

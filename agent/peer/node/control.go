@@ -31,8 +31,26 @@ func (n *Node) AllowSelf(ctx context.Context, method string) error {
 	return nil
 }
 
-// Status returns what a node knows of itself; whoever owns the node adds the rest.
+// ReadStatus returns the node's part of a status reply. The node's owner adds the rest.
+func (n *Node) ReadStatus() (*gridv1.StatusReply, error) {
+	totals, err := n.Store.Query().Totals()
+	if err != nil {
+		return nil, err
+	}
+	return n.status(totals.Jobs), nil
+}
+
+// Status is ReadStatus for callers that do not depend on LiveJobs, which is 0 if the records cannot be read.
 func (n *Node) Status() *gridv1.StatusReply {
+	reply, err := n.ReadStatus()
+	if err != nil {
+		n.log.Warn("cannot count the live jobs", "err", err)
+		return n.status(0)
+	}
+	return reply
+}
+
+func (n *Node) status(liveJobs int) *gridv1.StatusReply {
 	id := n.Identity()
 	root, clock, used := jobs.DigestOf(id.Root), n.Clock(), n.Blobs.Usage()
 	reply := &gridv1.StatusReply{
@@ -41,7 +59,7 @@ func (n *Node) Status() *gridv1.StatusReply {
 		Disk:  &gridv1.DiskStatus{Blobs: uint64(used.Blobs), Bytes: uint64(used.Bytes), Quota: uint64(used.Quota)},
 
 		CertificateEndsMs: id.Caller().NotAfter.UnixMilli(), CertificateRenewsMs: id.RenewAt().UnixMilli(),
-		LiveJobs: uint32(n.Store.Totals().Jobs), Clones: n.cloneNames(),
+		LiveJobs: uint32(liveJobs), Clones: n.cloneNames(),
 	}
 	members := n.Members()
 	for _, m := range members {

@@ -39,9 +39,14 @@ func (l *lateReports) deliver(ctx context.Context) error {
 	defer cancel()
 	l.members, l.failed = l.node.Members(), map[jobs.AgentID]error{}
 	err := l.eachDue(func(m records.Mismatch) error {
-		if !m.OnlyWorked || l.isSteward(m.Shard) {
-			l.syncWithEach(ctx, records.Keepers(l.node.Store.ShardTally(m.Shard).GetKeepers(), l.members), m.Shard, records.Both)
+		if m.OnlyWorked && !l.isSteward(m.Shard) {
+			return nil
 		}
+		tally, err := l.node.Store.Query().ShardTally(m.Shard)
+		if err != nil {
+			return err
+		}
+		l.syncWithEach(ctx, records.Keepers(tally.GetKeepers(), l.members), m.Shard, records.Both)
 		return nil
 	})
 	if err == nil {

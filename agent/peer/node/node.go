@@ -258,20 +258,36 @@ func (n *Node) submitter(id jobs.JobID) (jobs.KeyID, bool) {
 	return job.Manifest.Submitter, true
 }
 
-// forgetOrphans removes blobs of jobs of which there is no record: of one whose records were deleted just before
-// this peer ended, or whose upload never came to an end. Where there are no records at all they were lost, and come
-// back from others: the blobs stay, which others may not have any more.
+// forgetOrphans removes the blobs of orphans. A read error does not fail the start, because a node heals damaged records once it runs.
 func (n *Node) forgetOrphans() error {
-	if n.Store.IsEmpty() {
+	orphans, err := n.orphans()
+	if err != nil {
+		n.log.Warn("cannot look for the blobs of deleted jobs; keeping them until the next start", "err", err)
 		return nil
 	}
-	orphans := slices.DeleteFunc(n.jobsWithBlobs(), func(job jobs.JobID) bool {
-		return job == peer.UpgradeJob() || n.Store.Keeps(job) // An upgrade has no record, and removes its own packages.
-	})
 	if err := n.deleteBlobsOf(orphans); err != nil {
 		return fmt.Errorf("remove blobs of a job that is gone: %w", err)
 	}
 	return nil
+}
+
+// orphans returns the jobs that have blobs but no record: the records were deleted just before this peer stopped, or the upload
+// never finished. An empty store has no orphans. Its records were lost and will return from peers, which may lack the blobs.
+func (n *Node) orphans() (orphans []jobs.JobID, err error) {
+	query := n.Store.Query()
+	if empty, err := query.IsEmpty(); err != nil || empty {
+		return nil, err
+	}
+	for _, job := range n.jobsWithBlobs() {
+		kept, err := query.Keeps(job)
+		if err != nil {
+			return nil, err
+		}
+		if !kept && job != peer.UpgradeJob() { // An upgrade has no record, and removes its own packages.
+			orphans = append(orphans, job)
+		}
+	}
+	return orphans, nil
 }
 
 func (n *Node) listen(ctx context.Context, id *identity.Identity) error {

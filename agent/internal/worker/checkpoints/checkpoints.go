@@ -15,6 +15,7 @@ package checkpoints
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -124,6 +125,10 @@ func (m *Manager) Load() {
 	for _, n := range notes {
 		unit := n.UnitID()
 		job, err := m.o.Store.Job(n.Job)
+		if errors.Is(err, records.ErrRead) {
+			m.o.Log.Warn("cannot read the job of a checkpoint; keeping the checkpoint", "job", n.Job, "err", err)
+			continue
+		}
 		if err != nil || n.Author != m.o.Self || n.Unit >= job.Manifest.Units {
 			m.toDelete = append(m.toDelete, unit) // Its job has ended, or this agent has a new key.
 			continue

@@ -49,8 +49,8 @@ func (o *Outbox) OpenShard(s *Shard) {
 		reported := l.Said(o.o.Author.ID)
 		s.accountingEntries, s.failureBytes = reported.Asides, reported.Failures*jobs.MaxFailureText
 	})
-	if err != nil {
-		o.o.Log.Debug("cannot look up earlier reports of a shard: the job has ended", "shard", s.ID, "err", err)
+	if err != nil && jobs.KindOf(err) != jobs.NotFound {
+		o.o.Log.Warn("cannot look up earlier reports of a shard", "shard", s.ID, "err", err)
 	}
 }
 
