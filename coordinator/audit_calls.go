@@ -147,8 +147,12 @@ func (c *Coordinator) describeWrongResults(e *audit.Event, report *gridv1.WrongR
 	id := jobs.JobID(report.GetJob())
 	e.Kind, e.Target = audit.WrongResults, c.describeKey(jobs.KeyID(report.GetAgent()))
 	e.Job, e.Wrong, e.Compared = audit.Job{ID: id.String()}, report.GetWrong(), report.GetCompared()
-	if job, err := c.node.Store.Job(id); err == nil { // Otherwise it has expired during the call, and the ID must do.
-		e.Job = c.follower.DescribeJob(job)
+	job, err := c.node.Store.Job(id)
+	if err == nil {
+		e.Job, err = c.follower.DescribeJob(job)
+	}
+	if err != nil && jobs.KindOf(err) != jobs.NotFound { // It may have expired during the call.
+		c.log.Warn("cannot read a job; its audit event lacks details", "job", id, "err", err)
 	}
 }
 

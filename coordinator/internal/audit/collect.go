@@ -37,7 +37,11 @@ func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs
 	complete = true
 	for n := range job.Manifest.Shards() {
 		t.shard, t.counted = jobs.ShardID{Job: job.ID, Shard: n}, map[jobs.Digest]bool{}
-		archived := f.grid.Store.ShardTally(t.shard)
+		archived, err := f.grid.Store.Query().ShardTally(t.shard)
+		if err != nil {
+			f.log.Warn("cannot read the keepers of a shard for the audit log", "shard", t.shard, "err", err)
+			complete = false
+		}
 		asked, answered := map[jobs.AgentID]bool{}, false
 		for _, steward := range append(records.Keepers(archived.GetKeepers(), members), peer.Stewards(t.shard, members)...) {
 			if silent[steward.ID] || asked[steward.ID] {

@@ -1,10 +1,13 @@
 package audit
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -45,7 +48,8 @@ type Follower struct {
 
 	submitting      sync.Map // from jobs.JobID to the address of the call that submits it
 	revocations     revocations
-	archiveSearched time.Time // up to this expiry; only Run uses it
+	archiveSearched time.Time   // up to this expiry; only Run uses it
+	missed          atomic.Bool // a read error may have kept records out of the log
 
 	mu   sync.Mutex
 	jobs map[jobs.JobID]*followedJob // until they expire, except while they are archived and collected
@@ -55,39 +59,69 @@ type Follower struct {
 func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
 	f := &Follower{grid: grid, audit: audit, log: log, jobs: map[jobs.JobID]*followedJob{}, archiveSearched: time.Now().Add(-ledger.Skew)}
 	f.revocations.causes = map[jobs.KeyID]Event{}
-	var submissions, others []Event
-	for _, id := range grid.Store.IDs(records.Scope{Unarchived: true}) {
-		if audit.has(Event{Record: id.String()}) {
-			continue
-		}
-		if e, ok := f.eventOf(id); ok && e.Kind == Submit {
-			submissions = append(submissions, e)
-		} else if ok {
-			others = append(others, e)
-		}
-	}
-	audit.Record(append(submissions, others...)...)
+	f.retryIfFailed(f.logUnarchived())
 	f.logRevocations()
 	return f
 }
 
-// logArchive logs the archived jobs whose machines are not in the log, for example because it was lost.
-func (f *Follower) logArchive(ctx context.Context) {
-	list, err := f.grid.Store.ArchivedIDs()
+// retryIfFailed logs a read error, and has catchUp look for the records that it kept out of the log.
+func (f *Follower) retryIfFailed(err error) {
 	if err != nil {
-		f.log.Warn("cannot list the archived jobs for the audit log", "err", err)
+		f.log.Warn("cannot read records for the audit log; will retry", "err", err)
+		f.missed.Store(true)
 	}
-	list = slices.DeleteFunc(list, func(job jobs.JobID) bool { return f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) })
-	for part := range slices.Chunk(list, records.MaxJobIDs) {
-		if ctx.Err() != nil {
+}
+
+// catchUp logs the archived jobs whose machines are not in the log, for example because it was lost. Then, until ctx ends, it goes
+// through all records again after each read error.
+func (f *Follower) catchUp(ctx context.Context) {
+	f.retryIfFailed(f.logArchive(ctx, func(job jobs.JobID) bool { return f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) }))
+	for tick := time.Tick(retryInterval); ; {
+		select {
+		case <-ctx.Done():
 			return
+		case <-tick:
+		}
+		if f.missed.Swap(false) {
+			f.retryIfFailed(errors.Join(f.logUnarchived(), f.logArchive(ctx, func(jobs.JobID) bool { return false })))
+		}
+	}
+}
+
+// logUnarchived logs the records of the jobs that are not archived, the submissions first.
+func (f *Follower) logUnarchived() error {
+	ids, err := f.grid.Store.Query().IDs(records.Scope{Unarchived: true})
+	if err != nil {
+		return err
+	}
+	events, err := f.readEvents(slices.DeleteFunc(ids, func(id jobs.Digest) bool { return f.audit.has(Event{Record: id.String()}) }))
+	var submissions, others []Event
+	for _, e := range events {
+		if e.Kind == Submit {
+			submissions = append(submissions, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	f.audit.Record(append(submissions, others...)...)
+	return err
+}
+
+// logArchive logs the records of the archived jobs, except those to skip.
+func (f *Follower) logArchive(ctx context.Context, skip func(jobs.JobID) bool) error {
+	list, err := f.grid.Store.ArchivedIDs()
+	for part := range slices.Chunk(slices.DeleteFunc(list, skip), records.MaxJobIDs) {
+		if ctx.Err() != nil {
+			break
 		}
 		var events []Event
 		for _, job := range part {
-			events = append(events, f.eventsOf(records.Change{Job: job, Archived: true})...)
+			ofJob, readErr := f.eventsOf(records.Change{Job: job, Archived: true})
+			events, err = append(events, ofJob...), cmp.Or(err, readErr)
 		}
 		f.audit.Record(events...)
 	}
+	return err
 }
 
 // Submitting notes the address from which a job is being submitted, until done is called.
@@ -99,34 +133,43 @@ func (f *Follower) Submitting(job jobs.JobID, address string) (done func()) {
 // OnChange logs the records that the store has just added.
 func (f *Follower) OnChange(c records.Change) {
 	if !c.Scope.Reports {
-		f.audit.Record(f.eventsOf(c)...)
+		events, err := f.eventsOf(c)
+		f.audit.Record(events...)
+		f.retryIfFailed(err)
 	}
 }
 
-func (f *Follower) eventsOf(c records.Change) []Event {
-	ids := []jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended}
+// eventsOf is readEvents for the records of a change.
+func (f *Follower) eventsOf(c records.Change) ([]Event, error) {
+	ids := slices.DeleteFunc([]jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended}, jobs.Digest.IsZero)
 	if c.Archived {
-		ids = append(ids, f.grid.Store.StatementIDs(c.Job)...)
+		statements, err := f.grid.Store.Query().StatementIDs(c.Job)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, statements...)
 	}
-	var events []Event
+	return f.readEvents(ids)
+}
+
+// readEvents returns the events of those records that can be read, and the first read error.
+func (f *Follower) readEvents(ids []jobs.Digest) (events []Event, readErr error) {
 	for _, id := range ids {
-		if e, ok := f.eventOf(id); ok {
+		var e Event
+		offer, err := f.grid.Store.Get(id)
+		if err == nil {
+			e, err = f.describeRecord(offer.Envelope)
+		}
+		switch {
+		case errors.Is(err, records.ErrRead):
+			readErr = cmp.Or(readErr, err)
+		case err != nil && jobs.KindOf(err) != jobs.NotFound:
+			f.log.Warn("cannot decode a record for the audit log", "record", id, "err", err)
+		case err == nil && e.Kind != "":
 			events = append(events, e)
 		}
 	}
-	return events
-}
-
-// eventOf returns the event for a stored record, if it has one.
-func (f *Follower) eventOf(id jobs.Digest) (e Event, ok bool) {
-	offer, err := f.grid.Store.Get(id)
-	if err == nil {
-		e, err = f.describeRecord(offer.Envelope)
-	}
-	if err != nil && jobs.KindOf(err) != jobs.NotFound {
-		f.log.Warn("cannot read a record for the audit log", "record", id, "err", err)
-	}
-	return e, err == nil && e.Kind != ""
+	return events, readErr
 }
 
 var kindOfRecord = map[string]Kind{
@@ -192,7 +235,11 @@ func (f *Follower) follow(id jobs.JobID) (*followedJob, error) {
 			return nil, err
 		}
 	}
-	followed := &followedJob{Job: job, description: f.DescribeJob(job)}
+	description, err := f.DescribeJob(job)
+	if err != nil {
+		return nil, err
+	}
+	followed := &followedJob{Job: job, description: description}
 	followed.collected = f.audit.has(Event{Kind: Ran, Job: followed.description})
 	f.jobs[id] = followed
 	return followed, nil
@@ -202,7 +249,7 @@ func (f *Follower) follow(id jobs.JobID) (*followedJob, error) {
 func (f *Follower) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() { f.logArchive(ctx) })
+	background.Go(func() { f.catchUp(ctx) })
 	maintained := time.Now()
 	for tick := time.Tick(pollInterval); ; {
 		select {

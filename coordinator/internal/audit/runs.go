@@ -41,33 +41,40 @@ func (j *followedJob) retryPause() time.Duration {
 	return retryInterval
 }
 
-// DescribeJob returns a job as events name it.
-func (f *Follower) DescribeJob(j records.Job) Job {
+// DescribeJob returns a job as events name it. After an error, only RerunOf may be wrong.
+func (f *Follower) DescribeJob(j records.Job) (Job, error) {
 	m := j.Manifest
 	described := Job{ID: j.ID.String(), Name: m.Name, Units: m.Units, Created: m.Created.UTC(), Expires: m.Expires.UTC()}
 	if m.Group != nil {
 		described.Group = m.Group.Name
 	}
 	if m.Rerun == nil {
-		return described
+		return described, nil
 	}
 	described.RerunOf = m.Rerun.Of.String()
-	if original, ok := f.grid.Store.Original(m); ok {
+	original, ok, err := f.grid.Store.Query().Original(m)
+	if ok {
 		described.RerunOf = original.ID.String()
 	}
-	return described
+	return described, err
 }
 
 // isDue reports whether to collect a job's machines now.
 func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 	ended := now.After(j.Manifest.Expires)
-	j.archived = j.archived || f.grid.Store.ShardTally(jobs.ShardID{Job: j.ID}) != nil
+	if !j.archived {
+		tally, err := f.grid.Store.Query().ShardTally(jobs.ShardID{Job: j.ID})
+		if err != nil {
+			f.log.Warn("cannot read an archived job for the audit log; will retry", "job", j.ID, "err", err)
+			return false
+		}
+		j.archived = tally != nil
+	}
 	if j.archived {
 		ended = ended || !j.collected
 	} else if !ended {
 		open, known := f.grid.Progress(j.Job)
-		cancelled, sealed := f.grid.Store.Over(j.ID)
-		over := cancelled || sealed
+		over := f.grid.Store.Runnable(j.ID) != nil
 		j.collected = j.collected && (over || !open) // Units reopen if results are lost or their author is revoked.
 		ended = !j.collected && (over || known && !open)
 	}
@@ -79,7 +86,7 @@ func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 	return ended && !now.Before(j.due)
 }
 
-// followExpiredArchive follows the archived jobs again that have expired since its last call.
+// followExpiredArchive follows the archived jobs again that have expired since its last successful call.
 func (f *Follower) followExpiredArchive() {
 	now := time.Now()
 	ids, err := f.grid.Store.ArchivedBetween(f.archiveSearched, now)
@@ -88,9 +95,11 @@ func (f *Follower) followExpiredArchive() {
 			err = cmp.Or(err, followErr)
 		}
 	}
-	if f.archiveSearched = now; err != nil {
-		f.log.Warn("cannot read expired jobs for the audit log", "err", err)
+	if err != nil {
+		f.log.Warn("cannot read expired jobs for the audit log; will retry", "err", err)
+		return
 	}
+	f.archiveSearched = now
 }
 
 // logRuns logs the machines of the jobs that are due, starting with those that expire first.
