@@ -24,7 +24,7 @@ func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial f
 	c.follower = audit.NewFollower(c.audit, audit.Grid{
 		Store: c.node.Store, Root: c.node.Identity().Root, Members: c.node.Members, Dial: dial, Describe: c.describeKey,
 		Progress: func(job records.Job) (open, known bool) {
-			count := c.gather.Job(job)
+			count := c.gather.Polled(job)
 			return count.Open > 0, count.Known
 		},
 	}, log)

@@ -50,7 +50,10 @@ func (s *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 	if err := c.node.AllowSelf(ctx, gridv1.Control_Status_FullMethodName); err != nil {
 		return nil, err
 	}
-	reply := c.node.Status()
+	reply, err := c.node.ReadStatus()
+	if err != nil {
+		return nil, err
+	}
 	reply.Build = program.VersionOf("gridcoordinator").Version
 	reply.Coordinator = &gridv1.CoordinatorStatus{IssuerEndsMs: c.issuer.UnixMilli()}
 	if c.o.Metrics != nil {
@@ -59,7 +62,9 @@ func (s *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 	if c.page != nil {
 		reply.Coordinator.Page = c.page.URL()
 	}
-	c.addJobs(reply.Coordinator)
+	if err := c.addJobs(reply.Coordinator); err != nil {
+		return nil, err
+	}
 	h := c.health(reply)
 	h.rootKey = identity.HasRootKey(c.dir) // Not in the web UI, where submitters would see it.
 	h.upgradeHalt = c.upgrades.Describe().GetReason()
@@ -77,41 +82,65 @@ func (s *control) Leave(_ *gridv1.LeaveRequest, stream grpc.ServerStreamingServe
 }
 
 // addJobs lists the live jobs, the newest first, and whose they are.
-func (c *Coordinator) addJobs(to *gridv1.CoordinatorStatus) {
-	newest := c.node.Store.NewestJobs(maxListed)
+func (c *Coordinator) addJobs(to *gridv1.CoordinatorStatus) error {
+	newest, err := c.node.Store.Query().NewestJobs(maxListed)
+	if err != nil {
+		return err
+	}
 	for _, j := range slices.Backward(newest[max(0, len(newest)-maxListed):]) {
-		to.Jobs = append(to.Jobs, c.jobOf(j))
+		job, err := c.jobOf(j)
+		if err != nil {
+			return err
+		}
+		to.Jobs = append(to.Jobs, job)
+	}
+	totals, err := c.node.Store.Query().Totals()
+	if err != nil {
+		return err
 	}
 	counts := map[jobs.KeyID]int{}
-	for share, n := range c.node.Store.Totals().ByShare {
+	for share, n := range totals.ByShare {
 		counts[share.Submitter] += n
 	}
 	busiest := slices.SortedFunc(maps.Keys(counts), func(a, b jobs.KeyID) int { return cmp.Or(counts[b]-counts[a], a.Compare(b)) })
 	for _, by := range busiest[:min(len(busiest), maxListed)] {
 		to.Owners = append(to.Owners, &gridv1.JobOwner{Submitter: by[:], Owner: c.node.Store.Owner(by), LiveJobs: uint32(counts[by])})
 	}
+	return nil
 }
 
-func (c *Coordinator) jobOf(j records.Job) *gridv1.SeededJob {
-	m, count, seeded := j.Manifest, c.gather.Job(j), c.seeder.Progress(j.ID)
+func (c *Coordinator) jobOf(j records.Job) (*gridv1.SeededJob, error) {
+	state, count, err := c.progressOf(j)
+	if err != nil {
+		return nil, err
+	}
+	m, seeded := j.Manifest, c.seeder.Progress(j.ID)
 	out := &gridv1.SeededJob{
 		Job: j.ID[:], Name: m.Name, Submitter: m.Submitter[:], Owner: c.node.Store.Owner(m.Submitter),
 		Units: m.Units, Accepted: count.Accepted, Failed: count.Failed, ExpiresMs: m.Expires.UnixMilli(),
-		Seeded: uint32(seeded.Agents), BlobsWaiting: uint32(seeded.Waits), State: c.stateOf(j, count),
+		Seeded: uint32(seeded.Agents), BlobsWaiting: uint32(seeded.Waits), State: state,
 	}
 	if seeded.Why != nil {
 		out.Why = program.Brief(seeded.Why.Error(), maxText)
 	}
-	return out
+	return out, nil
 }
 
-func (c *Coordinator) stateOf(j records.Job, count throughput.Count) string {
-	cancelled, sealed := c.node.Store.Over(j.ID)
-	state := stateOf(j.Manifest.Units, count, cancelled, sealed)
-	if state == web.Running && why.IsStranded(j.Manifest, c.node.Revocations()) {
-		return web.Held
+// progressOf returns the state and the counts of a job, which may be archived.
+func (c *Coordinator) progressOf(j records.Job) (state string, count throughput.Count, err error) {
+	count, err = c.gather.Job(j)
+	if err != nil {
+		return "", count, err
 	}
-	return state
+	cancelled, sealed, err := c.node.Store.Query().Over(j.ID)
+	if err != nil {
+		return "", count, err
+	}
+	state = stateOf(j.Manifest.Units, count, cancelled, sealed)
+	if state == web.Running && why.IsStranded(j.Manifest, c.node.Revocations()) {
+		state = web.Held
+	}
+	return state, count, nil
 }
 
 // stateOf names the state of a job as gridctl does.
@@ -145,6 +174,7 @@ type health struct {
 	issuer      time.Time // when the issuing certificate ends
 	clock       *gridv1.ClockStatus
 	disk        error // why nothing can be written
+	records     error // why the jobs cannot be counted
 	audit       error // why audit events wait in memory
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
@@ -162,8 +192,9 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
-		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(), jobTables: c.admit.JobTables(),
+		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
+	h.jobTables, h.records = c.admit.JobTables()
 	for _, m := range c.node.Members() {
 		switch {
 		case m.Role != peer.Agent:
@@ -193,7 +224,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 // sleepProblem returns the text of a running job's notice about PCs that sleep while they work, or "" if no job has one.
 func (c *Coordinator) sleepProblem(machines []*gridv1.EnrolledMachine) string {
 	for _, j := range c.node.Store.Jobs(true) {
-		count := c.gather.Job(j)
+		count := c.gather.Polled(j)
 		if count.Open == 0 {
 			continue
 		}
@@ -257,6 +288,7 @@ func problems(h health) []string {
 		}
 	}
 	add(h.disk != nil, "this coordinator cannot write to its state folder: %v", h.disk)
+	add(h.records != nil, "this coordinator cannot count its jobs: %v", h.records)
 	add(!h.restored.IsZero() && h.now.Sub(h.restored) < restoreWarning, "on %s this coordinator was found to be restored from a backup or snapshot: "+
 		"earlier tokens are void and groups are suspended; check gridcoordinator keys, gridctl nodes --all and gridctl group list", h.restored.Format(time.DateOnly))
 	add(h.audit != nil, "the audit log cannot be written, so its events wait in memory: %v", h.audit)

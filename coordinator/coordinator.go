@@ -135,7 +135,8 @@ type Coordinator struct {
 	gather           *throughput.Gatherer
 	archiver         *archiver.Archiver
 	archivedRuns     archivedRuns
-	archiveAccounted atomic.Bool // accountArchive has returned
+	archiveAccounted atomic.Bool // the tallies that were stored at the start are in the accounts
+	tallyMissed      atomic.Bool // a later tally could not be read
 	why              *why.Service
 	night            *night.Service
 	book             *accounts.Book
@@ -279,7 +280,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 }
 
 // countUnits serves the components that are created before the gatherer.
-func (c *Coordinator) countUnits(job records.Job) throughput.Count { return c.gather.Job(job) }
+func (c *Coordinator) countUnits(job records.Job) throughput.Count { return c.gather.Polled(job) }
 
 func (c *Coordinator) nodeOptions(authority *identity.Authority, config admission.Config, policy *latePolicy) node.Options {
 	o := node.Options{
@@ -305,7 +306,10 @@ func (c *Coordinator) onChange(change records.Change) {
 		c.seeder.Ended(change.Job)
 	}
 	if change.Archived {
-		c.accountTally(change.Job)
+		if err := c.accountTally(change.Job); err != nil {
+			c.log.Warn("cannot read an archived job for the accounts; will retry", "job", change.Job, "err", err)
+			c.tallyMissed.Store(true)
+		}
 	}
 	if !change.Scope.Reports {
 		c.archivedRuns.forget(change.Job)
@@ -346,7 +350,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.night.Run(ctx) })
 	work.Go(func() { c.gather.Run(ctx) })
-	work.Go(func() { c.accountArchive(ctx) })
+	work.Go(func() { c.keepArchiveAccounted(ctx) })
 	work.Go(func() { c.archiver.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
 	work.Go(func() { c.follower.Run(ctx) })

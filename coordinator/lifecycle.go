@@ -62,7 +62,7 @@ func (s *lifecycle) Replace(ctx context.Context, req *gridv1.ReplaceRequest) (*g
 		return nil, err
 	}
 	for _, job := range c.node.Store.Jobs(true) {
-		if m := job.Manifest; m.Group.Admits(old) && why.IsStranded(m, c.node.Revocations()) && !c.gather.Job(job).Finished() {
+		if m := job.Manifest; m.Group.Admits(old) && why.IsStranded(m, c.node.Revocations()) && !c.gather.Polled(job).Finished() {
 			reply.StrandedJobs = append(reply.StrandedJobs, job.ID[:])
 		}
 	}

@@ -125,9 +125,12 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, kind := range accounts.DisturbanceKinds() {
 		gauge(measuringPCs, float64(measuring[kind]), kind)
 	}
-	table := c.admit.JobTable()
-	gauge(jobsUsed, float64(table.Jobs))
-	gauge(jobsLimit, float64(table.Limit))
+	if table, err := c.admit.JobTable(); err != nil {
+		to <- prometheus.NewInvalidMetric(jobsUsed, fmt.Errorf("count the jobs: %w", err))
+	} else {
+		gauge(jobsUsed, float64(table.Jobs))
+		gauge(jobsLimit, float64(table.Limit))
+	}
 	used := c.node.Blobs.Usage()
 	gauge(blobBytes, float64(used.Bytes))
 	gauge(blobQuota, float64(used.Quota))

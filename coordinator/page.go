@@ -78,7 +78,7 @@ func (c *Coordinator) working() (machines, cores int) {
 	}
 	var needed uint64
 	for _, j := range c.node.Store.Jobs(true) {
-		needed += c.gather.Job(j).Lent * uint64(j.Manifest.UnitCores())
+		needed += c.gather.Polled(j).Lent * uint64(j.Manifest.UnitCores())
 	}
 	return machines, int(min(uint64(cores), needed))
 }
@@ -86,15 +86,20 @@ func (c *Coordinator) working() (machines, cores int) {
 // pageProblems returns the problems of gridcoordinator status, except those of single jobs.
 func (c *Coordinator) pageProblems() []string { return problems(c.health(c.node.Status())) }
 
-func (c *Coordinator) pageJobs() []web.Job {
-	live := c.listedJobs()
+func (c *Coordinator) pageJobs() ([]web.Job, error) {
+	live, err := c.listedJobs()
+	if err != nil {
+		return nil, err
+	}
 	f := familiesOf(live)
 	out := make([]web.Job, len(live))
 	for i, j := range live {
-		out[i] = c.webJob(j, f)
+		if out[i], err = c.webJob(j, f); err != nil {
+			return nil, err
+		}
 	}
 	slices.Reverse(out)
-	return out
+	return out, nil
 }
 
 func (c *Coordinator) pageJob(id jobs.JobID) (web.Job, error) {
@@ -102,42 +107,69 @@ func (c *Coordinator) pageJob(id jobs.JobID) (web.Job, error) {
 	if err != nil {
 		return web.Job{}, err
 	}
-	return c.webJob(j, familiesOf(c.node.Store.FamilyOf(j.Family()))), nil
+	row, _, err := c.webJobWithFamily(j)
+	return row, err
 }
 
-func (c *Coordinator) findJobs(prefix string) (found []web.Job) {
-	for _, j := range c.node.Store.WithIDPrefix(prefix) {
-		found = append(found, c.webJob(j, familiesOf(c.node.Store.FamilyOf(j.Family()))))
+func (c *Coordinator) findJobs(prefix string) ([]web.Job, error) {
+	list, err := c.node.Store.Query().WithIDPrefix(prefix)
+	if err != nil {
+		return nil, err
 	}
-	return found
+	found := make([]web.Job, len(list))
+	for i, j := range list {
+		if found[i], _, err = c.webJobWithFamily(j); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// webJobWithFamily looks up a job's family, and returns it with the result of webJob.
+func (c *Coordinator) webJobWithFamily(j records.Job) (web.Job, families, error) {
+	family, err := c.node.Store.Query().FamilyOf(j.Family())
+	if err != nil {
+		return web.Job{}, families{}, err
+	}
+	f := familiesOf(family)
+	row, err := c.webJob(j, f)
+	return row, f, err
 }
 
 // webJob returns a job with the counts of its retries, or a retry with its own counts.
-func (c *Coordinator) webJob(j records.Job, f families) web.Job {
-	var retries []web.Job
-	for _, retry := range f.retries[j.ID] {
-		retries = append(retries, c.webRun(retry))
+func (c *Coordinator) webJob(j records.Job, f families) (web.Job, error) {
+	var rows []web.Job
+	for _, run := range append([]records.Job{j}, f.retries[j.ID]...) {
+		row, err := c.webRun(run)
+		if err != nil {
+			return web.Job{}, err
+		}
+		rows = append(rows, row)
 	}
-	out := withRetries(c.webRun(j), retries)
+	out := withRetries(rows[0], rows[1:])
 	out.Command = commandOf(j.Manifest)
 	if original, ok := f.originals[j.ID]; ok {
 		out.Original = &web.Original{ID: original.ID, Name: original.Manifest.Name, Units: j.Manifest.Rerun.Units}
 	}
-	return out
+	return out, nil
 }
 
 // webRun returns the counts of one manifest.
-func (c *Coordinator) webRun(j records.Job) web.Job {
+func (c *Coordinator) webRun(j records.Job) (web.Job, error) {
 	if row, cached := c.archivedRuns.row(j.ID); cached {
-		return row
+		return row, nil
 	}
 	return c.describeRun(j)
 }
 
-func (c *Coordinator) describeRun(j records.Job) web.Job {
-	m, n := j.Manifest, c.gather.Job(j)
+func (c *Coordinator) describeRun(j records.Job) (web.Job, error) {
+	state, n, err := c.progressOf(j)
+	if err != nil {
+		return web.Job{}, err
+	}
+	m := j.Manifest
 	out := web.Job{
-		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: c.stateOf(j, n),
+		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: state,
 		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Conflict: n.Conflict, Lent: n.Lent, Agents: n.Agents,
 		CPU: n.CPU, Rate: n.Rate, TimeLeft: n.Left, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit, Subset: m.IsSubset(),
 		Stranded: n.Open > 0 && why.IsStranded(m, c.node.Revocations()),
@@ -148,7 +180,7 @@ func (c *Coordinator) describeRun(j records.Job) web.Job {
 	if s := c.seeder.Progress(j.ID); s.Agents == 0 && s.Why != nil {
 		out.Waits = program.Brief(s.Why.Error(), maxText)
 	}
-	return out
+	return out, nil
 }
 
 func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details, error) {
@@ -156,11 +188,17 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	if err != nil {
 		return nil, err
 	}
-	f := familiesOf(c.node.Store.FamilyOf(j.Family()))
-	d := &web.Details{Job: c.webJob(j, f), Manifest: j.Manifest}
+	row, f, err := c.webJobWithFamily(j)
+	if err != nil {
+		return nil, err
+	}
+	d := &web.Details{Job: row, Whole: row, Manifest: j.Manifest}
 	var explanation why.Explanation
 	if d.State == web.Running || d.State == web.Unknown {
-		active := c.activeRun(j, f)
+		active, err := c.activeRun(j, f)
+		if err != nil {
+			return nil, err
+		}
 		counts, err := c.why.Count(ctx, []records.Job{active})
 		if err != nil {
 			return nil, err
@@ -168,45 +206,63 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 		explanation = why.Explain(active.Manifest, counts[0])
 		d.Reasons, d.Offline = explanation.Reasons, explanation.Offline
 	}
-	for n, s := range c.gather.Shards(j, maxShards) {
+	shards, err := c.gather.Shards(j)
+	if err != nil {
+		return nil, err
+	}
+	for n, s := range shards[:min(len(shards), maxShards)] {
 		d.Shards = append(d.Shards, web.Shard{
 			Number: uint32(n), Stewards: s.GetStewards(), Open: s.GetOpen(), Accepted: s.GetAccepted() + s.GetSealed(), Failed: s.GetFailed(),
 		})
 	}
-	d.Whole = d.Job
 	if original, ok := f.originals[id]; ok {
-		j, d.Whole = original, c.webJob(original, f)
+		j = original
+		if d.Whole, err = c.webJob(original, f); err != nil {
+			return nil, err
+		}
 	}
 	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole, explanation.WithoutKeepAwake)
+	if err := c.addUnits(ctx, d, j); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// addUnits adds the inputs and the unfinished and failed units of an original job, whose counts are in d.Whole.
+func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Job) error {
+	shards, err := c.gather.Shards(j)
+	if err != nil {
+		return err
+	}
 	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed + d.Whole.Conflict}
-	for _, s := range c.gather.Shards(j, j.Manifest.Shards()) {
+	for _, s := range shards {
 		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
 	}
 	if d.Whole.Open > 0 {
 		if d.Unfinished, err = c.results.Unfinished(ctx, j.ID); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	found, err := c.results.Find(ctx, counts)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	d.Inputs, d.Failures, d.Problems = found.Inputs, found.Failures, found.Problems
-	return d, nil
+	return nil
 }
 
 // timingNotices returns the notices about the long and restarted units of a job and its retries. whole has their counts.
 func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job, withoutKeepAwake int) []timing.Notice {
 	var report timing.Report
 	for _, run := range append([]records.Job{j}, retries...) {
-		if cancelled, sealed := c.node.Store.Over(run.ID); cancelled || sealed {
+		if c.node.Store.Runnable(run.ID) != nil {
 			continue
 		}
 		number := run.Manifest.Original
 		if run.ID == j.ID {
 			number = func(unit uint64) uint64 { return unit }
 		}
-		for _, s := range c.gather.Shards(run, run.Manifest.Shards()) {
+		for _, s := range c.gather.PolledShards(run) {
 			report.Add(s.GetRunTimes(), run.Manifest.Units, number)
 		}
 	}
@@ -216,11 +272,11 @@ func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole 
 }
 
 // activeRun returns the first of a job and its retries that agents should be running, or else the job.
-func (c *Coordinator) activeRun(j records.Job, f families) records.Job {
+func (c *Coordinator) activeRun(j records.Job, f families) (records.Job, error) {
 	for _, run := range append([]records.Job{j}, f.retries[j.ID]...) {
-		if state := c.webRun(run).State; state == web.Running || state == web.Unknown {
-			return run
+		if row, err := c.webRun(run); err != nil || row.State == web.Running || row.State == web.Unknown {
+			return run, err
 		}
 	}
-	return j
+	return j, nil
 }

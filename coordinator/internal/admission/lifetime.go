@@ -12,8 +12,11 @@ import (
 // no exception for them, because the maximum may be the site's rule for how long data stays on its PCs.
 func (s *Service) checkLifetime(m *manifest.Manifest) error {
 	keep, limit := m.Expires.Sub(m.Created), s.o.Config.maxKeep()
-	if keep <= limit || s.expiresWithOriginal(m) {
+	if keep <= limit {
 		return nil
+	}
+	if exempt, err := s.expiresWithOriginal(m); err != nil || exempt {
+		return err
 	}
 	err := jobs.Errorf(jobs.Denied, "keep: %s, this grid admits at most %s", terms.Keep(keep), terms.Keep(limit))
 	if keep == manifest.DefaultKeep {
@@ -25,7 +28,10 @@ func (s *Service) checkLifetime(m *manifest.Manifest) error {
 
 // expiresWithOriginal reports whether m retries or verifies a job of the same submitter, and does not outlive it. That job may have
 // been admitted under a higher maximum, and it would lose results if its retries expired first.
-func (s *Service) expiresWithOriginal(m *manifest.Manifest) bool {
-	original, ok := s.o.Store.Original(m)
-	return ok && original.Manifest.Submitter == m.Submitter && !m.Expires.After(original.Manifest.Expires)
+func (s *Service) expiresWithOriginal(m *manifest.Manifest) (bool, error) {
+	original, ok, err := s.o.Store.Query().Original(m)
+	if err != nil {
+		return false, err
+	}
+	return ok && original.Manifest.Submitter == m.Submitter && !m.Expires.After(original.Manifest.Expires), nil
 }

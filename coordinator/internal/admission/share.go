@@ -41,13 +41,21 @@ func jobTables(all records.Totals, unarchived []records.Job, agents []peer.Membe
 }
 
 // JobTables returns the pool's limits, for admission and status.
-func (s *Service) JobTables() []JobTable {
-	return jobTables(s.o.Store.Totals(), s.o.Store.UnarchivedJobs(), append(s.o.Members(), s.o.Offline()...))
+func (s *Service) JobTables() ([]JobTable, error) {
+	totals, err := s.o.Store.Query().Totals()
+	if err != nil {
+		return nil, err
+	}
+	return jobTables(totals, s.o.Store.UnarchivedJobs(), append(s.o.Members(), s.o.Offline()...)), nil
 }
 
 // JobTable returns the fullest of the JobTables.
-func (s *Service) JobTable() JobTable {
-	return slices.MaxFunc(s.JobTables(), func(a, b JobTable) int { return cmp.Compare(a.fill(), b.fill()) })
+func (s *Service) JobTable() (JobTable, error) {
+	tables, err := s.JobTables()
+	if err != nil {
+		return JobTable{}, err
+	}
+	return slices.MaxFunc(tables, func(a, b JobTable) int { return cmp.Compare(a.fill(), b.fill()) }), nil
 }
 
 func (t JobTable) fill() float64 { return float64(t.Jobs) / float64(t.Limit) }

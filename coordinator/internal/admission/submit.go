@@ -62,6 +62,8 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 	id := jobs.JobID(env.ID())
 	if _, err := s.o.Store.Job(id); err == nil {
 		return s.admitted(ctx, id, false)
+	} else if jobs.KindOf(err) != jobs.NotFound {
+		return nil, err
 	}
 	m, err := s.check(env, who, time.Now())
 	if err != nil {
@@ -121,7 +123,11 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 
 // expect notes a job whose blobs may be uploaded from now on.
 func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) {
-	for _, table := range s.JobTables() {
+	tables, err := s.JobTables()
+	if err != nil {
+		return nil, err
+	}
+	for _, table := range tables {
 		if err := checkJobShare(m, table, s.o.Config.MaxJobsPerSubmitter); err != nil {
 			return nil, err
 		}

@@ -27,7 +27,10 @@ type round struct {
 func (r round) archive(ctx context.Context, list []records.Job) error {
 	var offers []records.Offer
 	for _, job := range list {
-		old := r.Store.Tally(job.ID)
+		old, err := r.Store.Query().Tally(job.ID)
+		if err != nil {
+			return err
+		}
 		tally := r.countJob(ctx, job, old)
 		if tally == nil || proto.Equal(tally, old) {
 			continue

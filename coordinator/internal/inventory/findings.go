@@ -63,8 +63,12 @@ func (s *Service) verifiedJob(rawID []byte, submitter jobs.KeyID) (records.Job, 
 	if job.Manifest.Submitter != submitter {
 		return records.Job{}, jobs.Errorf(jobs.Denied, "job %s is another submitter's", id.Short())
 	}
+	family, err := s.store.Query().FamilyOf(id)
+	if err != nil {
+		return records.Job{}, err
+	}
 	verifies := func(j records.Job) bool { return j.Manifest.Submitter == submitter && j.Manifest.IsCheckOf(id) }
-	if !slices.ContainsFunc(s.store.FamilyOf(id), verifies) {
+	if !slices.ContainsFunc(family, verifies) {
 		return records.Job{}, jobs.Errorf(jobs.Invalid, "job %s has no verification job", id.Short())
 	}
 	return job, nil

@@ -46,7 +46,7 @@ func TestCount(t *testing.T) {
 		g := throughput.New(throughput.Options{
 			Store: p.Store, Members: p.Members, Dial: p.Dial, Register: p.registry, Watched: watched.Load, Log: slog.New(slog.DiscardHandler),
 		})
-		if c := g.Job(job); c.Known || c.Open > 0 || g.Shards(job, 64)[1] != nil {
+		if c := g.Polled(job); c.Known || c.Open > 0 || g.PolledShards(job)[1] != nil {
 			t.Errorf("before anything was asked: %+v", c)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -57,14 +57,14 @@ func TestCount(t *testing.T) {
 		}()
 		time.Sleep(91 * time.Second)
 		synctest.Wait()
-		c := g.Job(job)
+		c := g.Polled(job)
 		if !c.Known || c.Open+c.Accepted+c.Failed+c.Conflict != 2*16384 || c.Failed != 2 || c.Conflict != 2 || c.Lent != 16 || c.Agents != 2 || c.CPU <= 0 {
 			t.Errorf("%+v", c)
 		}
 		if c.Rate < 1.7 || c.Rate > 2.1 {
 			t.Errorf("%v units a second, expected 2", c.Rate)
 		}
-		if s := g.Shards(job, 1); len(s) != 1 || s[0].GetStewards() != 3 {
+		if s, err := g.Shards(job); err != nil || len(s) != int(job.Manifest.Shards()) || s[0].GetStewards() != 3 {
 			t.Errorf("shards %v", s)
 		}
 		for _, follows := range []struct {

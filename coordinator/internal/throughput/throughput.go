@@ -125,7 +125,8 @@ func (g *Gatherer) News(job jobs.JobID) {
 func (g *Gatherer) gather(ctx context.Context, round int) {
 	began := time.Now()
 	agents := g.surveyPool(began)
-	totals, live := g.o.Store.Totals(), g.o.Store.UnarchivedJobs()
+	totals, totalsErr := g.o.Store.Query().Totals()
+	live := g.o.Store.UnarchivedJobs()
 	shards := map[jobs.ShardID]*gridv1.SummaryReply{}
 	look := accounts.Look{
 		Jobs: live, Accounts: map[jobs.ShardID][]ledger.HourSpend{}, Cores: offered(agents.members), OfflineCores: agents.offlineCores(),
@@ -162,14 +163,20 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 	if g.o.Saw != nil && ctx.Err() == nil {
 		g.o.Saw(look, time.Now())
 	}
-	health := g.finishRound(totals, live, agents, shards, began)
+	health := g.finishRound(live, agents, shards, began)
+	if totalsErr != nil {
+		g.log.Warn("cannot count the archived jobs; the gauges keep their last values", "err", totalsErr)
+	} else {
+		g.metrics.show(totals, live, agents, shards)
+	}
 	if g.o.Health != nil && ctx.Err() == nil {
 		g.o.Health(health)
 	}
 }
 
-// finishRound stores the summaries of a round that started at began, and returns the health of the live jobs.
-func (g *Gatherer) finishRound(totals records.Totals, live []records.Job, agents pool, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
+// finishRound stores the summaries of a round that started at began, and returns the health of the live jobs. It adds
+// to shards the earlier summaries that still apply.
+func (g *Gatherer) finishRound(live []records.Job, agents pool, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	polled := make(map[jobs.JobID]bool, len(live))
@@ -189,7 +196,6 @@ func (g *Gatherer) finishRound(totals records.Totals, live []records.Job, agents
 	g.last, g.pool = shards, agents
 	maps.DeleteFunc(g.news, func(_ jobs.JobID, came time.Time) bool { return came.Before(began.Add(-newsFor)) })
 	g.keepPace(live, time.Now())
-	g.metrics.show(totals, live, agents, shards)
 	return health
 }
 
@@ -197,7 +203,7 @@ func (g *Gatherer) finishRound(totals records.Totals, live []records.Job, agents
 func (g *Gatherer) keepPace(live []records.Job, now time.Time) {
 	paces := map[jobs.JobID]*pace.Pace{}
 	for _, j := range live {
-		c := g.count(j)
+		c := countOf(g.polledShards(j))
 		if !c.Known || c.Open == 0 {
 			continue
 		}
@@ -237,28 +243,55 @@ func (c Count) Finished() bool { return c.Known && c.Open == 0 }
 
 func (c Count) done() uint64 { return c.Accepted + c.Failed + c.Conflict }
 
-// Job returns what stewards said last of a job.
-func (g *Gatherer) Job(job records.Job) Count {
+// Job returns the counts of a job, which may be archived.
+func (g *Gatherer) Job(job records.Job) (Count, error) {
+	archived, err := g.archivedShards(job)
+	if err != nil {
+		return Count{}, err
+	}
+	if archived == nil {
+		return g.Polled(job), nil
+	}
+	return countOf(archived), nil
+}
+
+// Polled is Job for a job that is not archived. It adds up the stewards' last summaries.
+func (g *Gatherer) Polled(job records.Job) Count {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c := g.count(job)
+	c := countOf(g.polledShards(job))
 	if p := g.paces[job.ID]; p != nil {
 		c.Estimate = p.Estimate(time.Now())
 	}
 	return c
 }
 
-// summary returns a shard's tally or else its last summary, or nil. The caller holds mu.
-func (g *Gatherer) summary(job records.Job, shard uint32) *gridv1.SummaryReply {
-	return cmp.Or(steward.ArchivedSummary(g.o.Store, job, shard), g.last[jobs.ShardID{Job: job.ID, Shard: shard}])
+// archivedShards returns the summaries from a job's tally, or nil if the job is not archived.
+func (g *Gatherer) archivedShards(job records.Job) (shards []*gridv1.SummaryReply, err error) {
+	for n := range job.Manifest.Shards() {
+		summary, err := steward.ReadArchivedSummary(g.o.Store, job, n)
+		if err != nil || summary == nil {
+			return nil, err
+		}
+		shards = append(shards, summary)
+	}
+	return shards, nil
 }
 
-// count adds up the shards of a job. The caller holds mu.
-func (g *Gatherer) count(job records.Job) Count {
+// polledShards returns the last summary of each shard. The caller holds mu.
+func (g *Gatherer) polledShards(job records.Job) []*gridv1.SummaryReply {
+	shards := make([]*gridv1.SummaryReply, job.Manifest.Shards())
+	for n := range shards {
+		shards[n] = g.last[jobs.ShardID{Job: job.ID, Shard: uint32(n)}]
+	}
+	return shards
+}
+
+// countOf adds up the shards of a job.
+func countOf(shards []*gridv1.SummaryReply) Count {
 	c := Count{Known: true, Held: true}
 	var lessees map[string]bool
-	for n := range job.Manifest.Shards() {
-		s := g.summary(job, n)
+	for _, s := range shards {
 		c.Known = c.Known && s != nil
 		c.Open += s.GetOpen()
 		c.Accepted += s.GetAccepted() + s.GetSealed()
@@ -297,16 +330,20 @@ func (g *Gatherer) Leases() map[jobs.AgentID][]jobs.JobID {
 	return leases
 }
 
-// Shards returns what stewards said last of a job's shards, at most so many; nil is one of which none answered yet. The
-// replies must not be changed.
-func (g *Gatherer) Shards(job records.Job, most uint32) []*gridv1.SummaryReply {
+// Shards returns a summary for each shard of a job, which may be archived. An entry is nil until a steward has answered. The
+// summaries must not be changed.
+func (g *Gatherer) Shards(job records.Job) ([]*gridv1.SummaryReply, error) {
+	if archived, err := g.archivedShards(job); err != nil || archived != nil {
+		return archived, err
+	}
+	return g.PolledShards(job), nil
+}
+
+// PolledShards is Shards for a job that is not archived.
+func (g *Gatherer) PolledShards(job records.Job) []*gridv1.SummaryReply {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	out := make([]*gridv1.SummaryReply, min(most, job.Manifest.Shards()))
-	for n := range out {
-		out[n] = g.summary(job, uint32(n))
-	}
-	return out
+	return g.polledShards(job)
 }
 
 // ask returns what the first steward says that answers, and what the shard has cost; nil: that is as it was. If it is not

@@ -54,7 +54,7 @@ func TestEvents(t *testing.T) {
 	var mu sync.Mutex
 	p := newPage(t, f, func(o *Options) {
 		jobs := o.Grid.Jobs
-		o.Grid.Jobs = func() []Job {
+		o.Grid.Jobs = func() ([]Job, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			return jobs()

@@ -17,10 +17,10 @@ import (
 
 // Grid is what the page shows, as the coordinator knows it. Its functions may be called at the same time.
 type Grid struct {
-	ID   string       // of the grid, for its pages' heads
-	Jobs func() []Job // the live ones within MaxEndedJobs, the newest first; it must not block
+	ID   string                // of the grid, for its pages' heads
+	Jobs func() ([]Job, error) // the live ones within MaxEndedJobs, the newest first; it must not block
 	// Find returns the live jobs whose IDs have a prefix, including those that Jobs leaves out.
-	Find func(prefix string) []Job
+	Find func(prefix string) ([]Job, error)
 	// Job returns a live job; an error of kind jobs.NotFound says that there is none.
 	Job func(jobs.JobID) (Job, error)
 	// Details returns what there is to know of a job. It may ask agents.

@@ -28,11 +28,14 @@ type snapshot struct {
 	jobs []Job
 }
 
-func (s *snapshot) get(jobs func() []Job) []Job {
+func (s *snapshot) get(jobs func() ([]Job, error)) ([]Job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now := time.Now(); s.at.IsZero() || now.Sub(s.at) > snapshotLife {
-		all := jobs()
+		all, err := jobs()
+		if err != nil {
+			return nil, err
+		}
 		s.at, s.jobs = now, make([]Job, 0, len(all))
 		for _, over := range []bool{false, true} {
 			for i := range all {
@@ -42,7 +45,7 @@ func (s *snapshot) get(jobs func() []Job) []Job {
 			}
 		}
 	}
-	return s.jobs
+	return s.jobs, nil
 }
 
 func (j *Job) over() bool { return !j.active() && j.State != Held }
@@ -132,14 +135,17 @@ func progressOf(j Job) progress {
 	return p
 }
 
-func (p *Page) jobs(query url.Values, l *login) *jobsView {
+func (p *Page) jobs(query url.Values, l *login) (*jobsView, error) {
 	v := &jobsView{pager: pager{Noun: "job"}, Search: clip(strings.TrimSpace(query.Get("q"))), State: query.Get("state"), Everyone: l.operator()}
 	if !slices.Contains(States(), v.State) {
 		v.State = ""
 	}
 	var found []*Job
 	counts, ended := map[string]int{}, map[jobs.KeyID]int{}
-	all := p.snapshot.get(p.o.Grid.Jobs)
+	all, err := p.snapshot.get(p.o.Grid.Jobs)
+	if err != nil {
+		return nil, err
+	}
 	for i := range all {
 		j := &all[i]
 		if !l.may(j.Submitter) {
@@ -172,7 +178,7 @@ func (p *Page) jobs(query url.Values, l *login) *jobsView {
 		}
 	}
 	v.States = slices.Insert(v.States, 0, stateLink{Address: address("/jobs", keep(""), 1), Count: sum})
-	return v
+	return v, nil
 }
 
 // clip cuts a text that somebody typed.
@@ -194,8 +200,12 @@ func (p *Page) findJob(name string, l *login) (Job, error) {
 	if len(name) < least {
 		return Job{}, missing
 	}
+	all, err := p.o.Grid.Find(strings.ToLower(name))
+	if err != nil {
+		return Job{}, err
+	}
 	var found []Job
-	for _, j := range p.o.Grid.Find(strings.ToLower(name)) {
+	for _, j := range all {
 		if l.may(j.Submitter) {
 			found = append(found, j)
 		}

@@ -186,7 +186,11 @@ func (p *Page) open(who identity.Caller, req *gridv1.OpenRequest) (*gridv1.OpenR
 		if id, err = jobs.JobIDFromBytes(req.GetJob()); err != nil {
 			return nil, err
 		}
-		if j, err := p.o.Grid.Job(id); err != nil || who.Role != peer.Operator && j.Submitter != who.ID {
+		j, err := p.o.Grid.Job(id)
+		if err != nil && jobs.KindOf(err) != jobs.NotFound {
+			return nil, err
+		}
+		if err != nil || who.Role != peer.Operator && j.Submitter != who.ID {
 			return nil, jobs.Errorf(jobs.NotFound, "no live job %s of yours is known here", id.Short())
 		}
 	}

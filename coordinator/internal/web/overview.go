@@ -54,8 +54,12 @@ func (p *Page) overview(l *login) (*overviewView, error) {
 			v.Problems = append(v.Problems, problem{Text: text})
 		}
 	}
+	all, err := p.snapshot.get(grid.Jobs)
+	if err != nil {
+		return nil, err
+	}
 	waiting := false
-	for _, j := range p.snapshot.get(grid.Jobs) {
+	for _, j := range all {
 		if !l.may(j.Submitter) {
 			continue
 		}

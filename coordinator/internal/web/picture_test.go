@@ -76,7 +76,7 @@ func showOffice(grid *Grid, office *officemodel.Office) {
 	grid.Harvest, grid.Costs = office.Book.Harvest, office.Config.Costs
 	grid.Members = func() []peer.Member { return members }
 	grid.Machines = func() []*gridv1.EnrolledMachine { return machines }
-	grid.Jobs = func() []Job { return running }
+	grid.Jobs = func() ([]Job, error) { return running, nil }
 	grid.Working = func() (int, int) { return office.Pool().WorkingPCs, office.Pool().WorkingCores }
 	grid.Problems = func() []string { return nil }
 }

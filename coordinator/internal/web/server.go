@@ -133,7 +133,7 @@ func (p *Page) find(ctx context.Context, u *url.URL, l *login) (*view, error) {
 		v.Data, err = p.overview(l)
 	case room == "jobs" && !deep:
 		v.page, v.Title = "jobs", "Jobs"
-		v.Data = p.jobs(u.Query(), l)
+		v.Data, err = p.jobs(u.Query(), l)
 	case room == "jobs":
 		v.page = "job"
 		var d *jobView

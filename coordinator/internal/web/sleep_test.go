@@ -28,7 +28,7 @@ func TestOverviewCountsSleepingPCs(t *testing.T) {
 	logIn(t, newPage(t, f, nil), operator()).sees("/", []string{"1 office PC asleep or off", remedy}, "pc-0142")
 	logIn(t, newPage(t, f, nil), submitter()).sees("/", nil, "Sleeping PCs")
 	waits := func(o *Options) {
-		o.Grid.Jobs = func() []Job { return []Job{{Submitter: alice, State: Running, Units: 1}} }
+		o.Grid.Jobs = func() ([]Job, error) { return []Job{{Submitter: alice, State: Running, Units: 1}}, nil }
 	}
 	logIn(t, newPage(t, f, waits), submitter()).sees("/", []string{remedy}, "pc-0142")
 	f.entries = offlinePC(true, 0)

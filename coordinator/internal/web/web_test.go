@@ -83,9 +83,9 @@ type fakeGrid struct {
 
 func (f *fakeGrid) grid() Grid {
 	return Grid{
-		ID: "0123456789ab", Jobs: func() []Job { return append([]Job{}, f.jobs...) },
-		Find: func(prefix string) []Job {
-			return slices.DeleteFunc(slices.Clone(f.jobs), func(j Job) bool { return !strings.HasPrefix(j.ID.String(), prefix) })
+		ID: "0123456789ab", Jobs: func() ([]Job, error) { return append([]Job{}, f.jobs...), nil },
+		Find: func(prefix string) ([]Job, error) {
+			return slices.DeleteFunc(slices.Clone(f.jobs), func(j Job) bool { return !strings.HasPrefix(j.ID.String(), prefix) }), nil
 		},
 		Job: func(id jobs.JobID) (Job, error) {
 			for _, j := range f.jobs {
