@@ -184,7 +184,10 @@ func (n *Node) keepSwept(ctx context.Context) {
 			return sweepEvery
 		}
 		ended, free, err := n.Store.Sweep(n.o.Wall())
-		archived := n.Store.WithDeletableBlobs(n.jobsWithBlobs(), n.o.Wall())
+		archived, readErr := n.Store.Query().WithDeletableBlobs(n.jobsWithBlobs(), n.o.Wall())
+		if readErr != nil {
+			archived, err = nil, errors.Join(err, readErr)
+		}
 		ended, free = append(ended, archived...), append(free, late...)
 		late = nil
 		if deleteErr := n.deleteBlobsOf(slices.Concat(free, archived)); deleteErr != nil {
@@ -256,7 +259,10 @@ func (n *Node) takeWakes(ctx context.Context) {
 }
 
 func (n *Node) takeWake(ctx context.Context, w gossip.Wake, learning *sync.Map) {
-	if _, err := n.Store.Job(w.Job); err != nil {
+	if _, err := n.Store.Job(w.Job); errors.Is(err, records.ErrRead) {
+		n.log.Warn("woken for a job that cannot be read", "job", w.Job, "err", err)
+		return
+	} else if err != nil {
 		if _, busy := learning.LoadOrStore(w.Job, true); busy {
 			return
 		}

@@ -83,7 +83,8 @@ func (a *Archiver) dueJobs() (due []records.Job) {
 	retry := backoff.Doubling{First: roundEvery, Max: maxRetryAfter}
 	now, ended := time.Now(), map[jobs.JobID]attempt{}
 	for _, job := range a.o.Store.UnarchivedJobs() {
-		if cancelled, sealed := a.o.Store.Over(job.ID); !cancelled && !sealed {
+		// Over fails only if the job has been archived meanwhile.
+		if cancelled, sealed, err := a.o.Store.Query().Over(job.ID); err != nil || !cancelled && !sealed {
 			continue
 		}
 		next, known := a.ended[job.ID]
@@ -113,7 +114,11 @@ func (a *Archiver) Recount(ctx context.Context, req *gridv1.RecountRequest) (*gr
 }
 
 func (a *Archiver) queueRecount(by jobs.AgentID, job jobs.JobID) error {
-	if a.o.Store.Tally(job) == nil {
+	tally, err := a.o.Store.Query().Tally(job)
+	if err != nil {
+		return err
+	}
+	if tally == nil {
 		return jobs.Errorf(jobs.NotFound, "job %s is not archived here", job.Short())
 	}
 	a.mu.Lock()
@@ -137,8 +142,10 @@ func (a *Archiver) takeRecounts() (list []records.Job) {
 	clear(a.recounts)
 	a.mu.Unlock()
 	for id := range ids {
-		if job, err := a.o.Store.Job(id); err == nil { // Otherwise it has expired.
+		if job, err := a.o.Store.Job(id); err == nil {
 			list = append(list, job)
+		} else if jobs.KindOf(err) != jobs.NotFound { // It may have expired.
+			a.o.Log.Warn("cannot read a job for a recount; its steward will ask again", "job", id, "err", err)
 		}
 	}
 	return list
