@@ -23,7 +23,7 @@ const declineFor = time.Hour
 // them. The frozen units are counted only for a PC that is going to sleep, because they would show its owner's presence.
 func (a *Agent) workStates(ctx context.Context, busyUntil time.Time, sleeping bool) (map[jobs.JobID]wake.JobState, error) {
 	var ids []jobs.JobID
-	for _, job := range a.node.Store.Jobs(true) {
+	for _, job := range a.node.Store.RunnableJobs() {
 		ids = append(ids, job.ID)
 	}
 	found, err := a.worker.Obstacles(ctx, ids)
@@ -80,7 +80,7 @@ func (a *Agent) jobStates(work map[jobs.JobID]wake.JobState) (states []wake.JobS
 		listed[state.Job] = state
 	}
 	members := a.node.Members()
-	for _, job := range slices.Backward(a.node.Store.Jobs(true)) {
+	for _, job := range slices.Backward(a.node.Store.RunnableJobs()) {
 		state := work[job.ID]
 		state.Job, state.Stores, state.Shards = wake.KeyOf(job.ID), stored[job.ID], map[uint32]wake.Progress{}
 		for _, shard := range withReports[job.ID] {

@@ -223,7 +223,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 
 // sleepProblem returns the text of a running job's notice about PCs that sleep while they work, or "" if no job has one.
 func (c *Coordinator) sleepProblem(machines []*gridv1.EnrolledMachine) string {
-	for _, j := range c.node.Store.Jobs(true) {
+	for _, j := range c.node.Store.RunnableJobs() {
 		count := c.gather.Polled(j)
 		if count.Open == 0 {
 			continue

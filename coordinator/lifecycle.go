@@ -61,7 +61,7 @@ func (s *lifecycle) Replace(ctx context.Context, req *gridv1.ReplaceRequest) (*g
 	if _, err := c.revokeKeys(ctx, []identity.Caller{{ID: old, Role: peer.Agent}}, revocation); err != nil {
 		return nil, err
 	}
-	for _, job := range c.node.Store.Jobs(true) {
+	for _, job := range c.node.Store.RunnableJobs() {
 		if m := job.Manifest; m.Group.Admits(old) && why.IsStranded(m, c.node.Revocations()) && !c.gather.Polled(job).Finished() {
 			reply.StrandedJobs = append(reply.StrandedJobs, job.ID[:])
 		}

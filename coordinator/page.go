@@ -77,7 +77,7 @@ func (c *Coordinator) working() (machines, cores int) {
 		}
 	}
 	var needed uint64
-	for _, j := range c.node.Store.Jobs(true) {
+	for _, j := range c.node.Store.RunnableJobs() {
 		needed += c.gather.Polled(j).Lent * uint64(j.Manifest.UnitCores())
 	}
 	return machines, int(min(uint64(cores), needed))

@@ -25,7 +25,7 @@ const (
 // retire revokes the key of a machine or person that leaves, and keeps its results. If it returns an error, the key stays valid
 // until its certificate expires.
 func (c *Coordinator) retire(ctx context.Context, who identity.Caller) error {
-	refusal := mayRevokeOnLeaving(who, c.node.Store.Jobs(true), len(c.node.Revocations().All()))
+	refusal := mayRevokeOnLeaving(who, c.node.Store.RunnableJobs(), len(c.node.Revocations().All()))
 	if entry, err := c.admit.Entry(who.ID); err == nil && entry.GetLeft() && refusal != nil {
 		return refusal // Repeated calls must not fill the audit log or the history of stamps.
 	}

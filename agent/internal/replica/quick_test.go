@@ -26,7 +26,7 @@ type growingShard struct {
 func (*growingShard) OwnShards() []jobs.ShardID      { return []jobs.ShardID{{Job: liveJob}} }
 func (*growingShard) Lately(time.Time) []peer.Member { return nil }
 
-func (*growingShard) Jobs(bool) []records.Job {
+func (*growingShard) RunnableJobs() []records.Job {
 	return []records.Job{{ID: liveJob, Manifest: &manifest.Manifest{Units: 1, Bundle: 1}}}
 }
 

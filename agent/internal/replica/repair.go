@@ -39,7 +39,7 @@ type Reports interface {
 // Records is the part of the record store that the Repairer uses. *records.Store implements it.
 type Records interface {
 	Reports
-	Jobs(runnable bool) []records.Job
+	RunnableJobs() []records.Job
 	OwnShards() []jobs.ShardID
 	Since(scope records.Scope, after records.Cursor) ([]jobs.Digest, records.Cursor)
 	SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool) (reopened uint64)

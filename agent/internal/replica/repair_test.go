@@ -117,7 +117,7 @@ type jobWithoutReports struct {
 	manifest *manifest.Manifest
 }
 
-func (j *jobWithoutReports) Jobs(bool) []records.Job {
+func (j *jobWithoutReports) RunnableJobs() []records.Job {
 	return []records.Job{{ID: liveJob, Manifest: j.manifest}}
 }
 

@@ -62,7 +62,7 @@ type blobState struct {
 func (r *Repairer) surveyShards(ctx context.Context, isFullRound bool) (led []jobs.ShardID) {
 	r.updatePool()
 	ranks := map[jobs.ShardID]int{}
-	for _, job := range r.Records.Jobs(true) {
+	for _, job := range r.Records.RunnableJobs() {
 		for i := range job.Manifest.Shards() {
 			shard := jobs.ShardID{Job: job.ID, Shard: i}
 			rank := r.stewardRank(shard)

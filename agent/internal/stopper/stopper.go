@@ -99,7 +99,7 @@ func (s *Stopper) check(ctx context.Context, now time.Time) (waiting bool) {
 func (s *Stopper) unsettledUnits(now time.Time) map[records.Job]map[uint32][]uint64 {
 	unsettled, previous := map[records.Job]map[uint32][]uint64{}, s.units
 	s.units = map[jobs.JobID]map[uint64]*stoppedUnit{}
-	for _, job := range s.o.Store.Jobs(true) {
+	for _, job := range s.o.Store.RunnableJobs() {
 		if len(job.StoppedUnits()) == 0 {
 			continue
 		}

@@ -146,7 +146,7 @@ func (w *Worker) refreshJobs(now time.Time) {
 	l := &w.jobs
 	l.refreshAt, l.unsorted = now.Add(refreshInterval), true
 	live := map[jobs.JobID]bool{}
-	for _, stored := range w.o.Storage.Store.Jobs(true) {
+	for _, stored := range w.o.Storage.Store.RunnableJobs() {
 		j := l.byID[stored.ID]
 		if j == nil && stored.Manifest.Supported() != nil {
 			continue // A newer agent will run it.

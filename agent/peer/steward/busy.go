@@ -81,7 +81,7 @@ func (s *Steward) otherJobsOccupyAgents(ctx context.Context, except jobs.JobID, 
 		return !slices.ContainsFunc(failing, func(agent jobs.AgentID) bool { return bytes.Equal(agent[:], lessee) })
 	}
 	budget := maxSurveyedShards
-	for _, job := range slices.Backward(s.o.Store.Jobs(true)) {
+	for _, job := range slices.Backward(s.o.Store.RunnableJobs()) {
 		for n := uint32(0); n < job.Manifest.Shards() && job.ID != except && budget > 0; n++ {
 			budget--
 			if slices.ContainsFunc(s.summaryOf(ctx, jobs.ShardID{Job: job.ID, Shard: n}).GetLessees(), mayBeHealthy) {

@@ -84,7 +84,7 @@ func (s *Steward) takeOver(now time.Time) {
 		return
 	}
 	s.watch.tookOverAt = now
-	for _, job := range s.o.Store.Jobs(true) {
+	for _, job := range s.o.Store.RunnableJobs() {
 		for n := range job.Manifest.Shards() {
 			at := place{shard: jobs.ShardID{Job: job.ID, Shard: n}}
 			if s.shards[at.shard] != nil {

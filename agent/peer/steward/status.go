@@ -30,7 +30,7 @@ type Stewardship struct {
 func (s *Steward) Stewardships() (list []Stewardship, more bool) {
 	now := time.Now()
 	members := s.o.Members()
-	live := s.o.Store.Jobs(true)
+	live := s.o.Store.RunnableJobs()
 	slices.Reverse(live)
 	looks := 0
 	for _, job := range live {

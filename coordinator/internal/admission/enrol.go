@@ -78,7 +78,7 @@ type Service struct {
 func New(o Options) (*Service, error) {
 	s := &Service{o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{}}
 	s.jobsAtStart = map[jobs.JobID]bool{}
-	for _, j := range o.Store.Jobs(true) {
+	for _, j := range o.Store.RunnableJobs() {
 		s.jobsAtStart[j.ID] = true
 	}
 	o.Rollback.AddPart("tokens", rollback.Part{Restored: s.revokeAllTokens})

@@ -12,7 +12,7 @@ const unsealedPerOpen = 5
 // checkJobCount applies max_jobs_per_submitter.
 func (s *Service) checkJobCount(submitter jobs.KeyID) error {
 	var unsealed, open int
-	for _, j := range s.o.Store.Jobs(true) {
+	for _, j := range s.o.Store.RunnableJobs() {
 		if j.Manifest.Submitter != submitter {
 			continue
 		}

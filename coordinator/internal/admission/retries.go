@@ -18,7 +18,7 @@ func (s *Service) checkRetry(id jobs.JobID, m *manifest.Manifest, known [][]byte
 	for _, n := range m.Rerun.Units {
 		units[n] = true
 	}
-	for _, other := range s.o.Store.Jobs(true) {
+	for _, other := range s.o.Store.RunnableJobs() {
 		rerun := other.Manifest.Rerun
 		if rerun == nil || rerun.Of != m.Rerun.Of || other.Manifest.Submitter != m.Submitter || other.ID == id {
 			continue

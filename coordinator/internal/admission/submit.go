@@ -282,7 +282,7 @@ func (s *Service) takenBy(submitter jobs.KeyID) (bytes uint64) {
 	}
 	s.mu.Unlock()
 	live := map[jobs.JobID]bool{}
-	for _, j := range s.o.Store.Jobs(true) {
+	for _, j := range s.o.Store.RunnableJobs() {
 		live[j.ID] = j.Manifest.Submitter == submitter
 	}
 	for _, b := range blobs.KeptFor(s.o.Blobs, live) {

@@ -160,7 +160,7 @@ func removeFrom(group *gridv1.StoredGroup, req *gridv1.GroupChange) error {
 // exposedJobs returns the unsealed jobs that were encrypted for a machine which a request has removed.
 func (s *Service) exposedJobs(req *gridv1.GroupChange) (ids [][]byte) {
 	wholeGroup := len(req.GetMachines())+len(req.GetSubmitters()) == 0
-	for _, job := range s.o.Store.Jobs(true) {
+	for _, job := range s.o.Store.RunnableJobs() {
 		group := job.Manifest.Group
 		if group == nil || group.Name != req.GetName() {
 			continue

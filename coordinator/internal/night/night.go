@@ -60,7 +60,7 @@ func (s *Service) Run(ctx context.Context) {
 // restartJobs wakes PCs for the jobs that have open units, for example after a release. It returns the attempts to remember.
 func (s *Service) restartJobs(before map[jobs.JobID]*restart) map[jobs.JobID]*restart {
 	attempts := map[jobs.JobID]*restart{}
-	for _, job := range s.Node.Store.Jobs(true) {
+	for _, job := range s.Node.Store.RunnableJobs() {
 		count, control := s.Count(job), job.Control()
 		// The stewards' last answers may be older than a release, which lifts the limit.
 		heldForFailures := count.Held && count.FailureLimit && job.HasFailureLimit()

@@ -140,14 +140,14 @@ func (s *Seeder) Run(ctx context.Context) {
 	defer ticker.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
-	earlier := idsOf(s.o.Store.Jobs(true))
+	earlier := idsOf(s.o.Store.RunnableJobs())
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		live := s.o.Store.Jobs(true)
+		live := s.o.Store.RunnableJobs()
 		current := idsOf(live)
 		s.forget(current)
 		for _, j := range live {
