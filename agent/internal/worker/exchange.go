@@ -128,7 +128,7 @@ func (w *Worker) acceptLeases(s *shard, granted []*gridv1.Run, now time.Time) bo
 		return false
 	}
 	open := make(map[uint64][]uint64, len(accepted))
-	err := w.o.Storage.Store.WithLedger(s.id, func(l *ledger.Ledger) {
+	err := w.o.Storage.Store.WithUnarchivedLedger(s.id, func(l *ledger.Ledger) {
 		for _, b := range accepted {
 			open[b.Number] = l.OpenUnits(b.Number, now)
 		}

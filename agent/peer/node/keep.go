@@ -185,9 +185,7 @@ func (n *Node) keepSwept(ctx context.Context) {
 		}
 		ended, free, err := n.Store.Sweep(n.o.Wall())
 		archived, readErr := n.Store.Query().WithDeletableBlobs(n.jobsWithBlobs(), n.o.Wall())
-		if readErr != nil {
-			archived, err = nil, errors.Join(err, readErr)
-		}
+		err = errors.Join(err, readErr)
 		ended, free = append(ended, archived...), append(free, late...)
 		late = nil
 		if deleteErr := n.deleteBlobsOf(slices.Concat(free, archived)); deleteErr != nil {

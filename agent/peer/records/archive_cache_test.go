@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -76,6 +77,9 @@ func TestAnArchivedJobOfSeveralShards(t *testing.T) {
 	w.add(s, j.tallyBy(w.coordinator, tallies...))
 	w.must(s.Close())
 	s = w.open(o)
+	if err := s.WithUnarchivedLedger(j.shard(0), nil); jobs.KindOf(err) != jobs.NotFound {
+		t.Errorf("WithUnarchivedLedger: %v", err)
+	}
 	if job, err := s.Job(j.id); err != nil || !job.IsStopped(7) || s.InMemory() > 0 {
 		t.Errorf("the summary has the stopped units %v, %v", job.StoppedUnits(), err)
 	}

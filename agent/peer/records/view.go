@@ -67,9 +67,17 @@ func (s *Store) withWholeJob(id jobs.JobID, use func(*wholeJob) error) (err erro
 // WithLedger calls f with the shard's ledger. The ledger must not leave f, and f must not block. A ledger reads reports while it is
 // used, so an ErrRead can come after f has run. The caller must then discard what f has seen.
 //
-// An archived job is loaded first, so the caller should not hold a lock that other jobs need.
+// An archived job is loaded first, which can be slow; see WithUnarchivedLedger.
 func (s *Store) WithLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
 	return s.withWholeJob(shard.Job, func(job *wholeJob) error { return job.withLedger(shard.Shard, f) })
+}
+
+// WithUnarchivedLedger is WithLedger for a caller that other jobs wait for. It does not find an archived job.
+func (s *Store) WithUnarchivedLedger(shard jobs.ShardID, f func(*ledger.Ledger)) (err error) {
+	if !s.unarchived.with(shard.Job, func(job *wholeJob) { err = job.withLedger(shard.Shard, f) }) {
+		return errNoJob(shard.Job)
+	}
+	return err
 }
 
 // SetUnavailable replaces the set of an unarchived shard's reports whose packs are lost, see ledger.Ledger.SetUnavailable. It returns by

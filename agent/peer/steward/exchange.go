@@ -59,9 +59,9 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		reply.NotSteward = true
 		return reply, nil
 	}
-	if archived, err := s.isArchived(at.shard); err != nil {
+	if tally, err := s.o.Store.Query().ShardTally(at.shard); err != nil {
 		return nil, err
-	} else if archived {
+	} else if tally != nil {
 		s.answerArchived(at.shard, ask, req.GetCheckpoints(), reply)
 		return reply, nil
 	}

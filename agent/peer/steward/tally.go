@@ -42,20 +42,12 @@ func ReadArchivedSummary(store *records.Store, job records.Job, shard uint32) (*
 	return reply, nil
 }
 
-func (s *Steward) isArchived(shard jobs.ShardID) (bool, error) {
-	tally, err := s.o.Store.Query().ShardTally(shard)
-	return tally != nil, err
-}
-
-// withLedger is Store.WithLedger for callers that may hold the lock. It refuses an archived job, because loading that from disk
-// would hold up the leases of all other jobs. It logs read errors, so a periodic caller need only skip the shard for this round.
+// withLedger is Store.WithUnarchivedLedger for a job that the caller has already found. It logs read errors, so a periodic caller need
+// only skip the shard for this round.
 func (s *Steward) withLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
-	archived, err := s.isArchived(shard)
-	if archived {
-		return jobs.Errorf(jobs.Unavailable, "job %s has just been archived", shard.Job.Short())
-	}
-	if err == nil {
-		err = s.o.Store.WithLedger(shard, f)
+	err := s.o.Store.WithUnarchivedLedger(shard, f)
+	if jobs.KindOf(err) == jobs.NotFound {
+		return jobs.Errorf(jobs.Unavailable, "job %s has just been archived or has expired", shard.Job.Short())
 	}
 	if errors.Is(err, records.ErrRead) {
 		s.log.Warn("cannot read the ledger of a shard", "shard", shard, "err", err)

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -107,4 +108,28 @@ func (g *grid) usefulHours(a *daemon, ids ...jobs.JobID) (hours float64) {
 		hours += float64(g.summary(a, id).GetUsefulCpuUs()) / 3600e6
 	}
 	return hours
+}
+
+// TestTheArchiveSurvivesChangesOfRelease alternates between each release with an archive and this tree. Each archives a job, and
+// must find all earlier ones by name.
+func TestTheArchiveSurvivesChangesOfRelease(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	forEachRelease(t, releases[slices.Index(releases, sixthRelease):], func(t *testing.T, commit string) {
+		g := releasedGrid(t, commit, 2)
+		var names []string
+		for i, next := range []string{"", g.programs} {
+			name := fmt.Sprint("job", i)
+			id := g.submit(g.job(name, 6, 1, ""))
+			g.must("gridctl", "results", name, "--wait", "--seal", "-d", name+"-expected")
+			g.awaitArchived(g.agents, id)
+			names = append(names, name)
+			g.switchTo(next, append([]*daemon{g.coordinator}, g.agents...)...)
+			for _, name := range names {
+				g.must("gridctl", "status").printed(t, `^\w+ +`+name+` +sealed `)
+				g.must("gridctl", "results", name, "-d", fmt.Sprint(name, "-", i))
+				g.sameUnits(fmt.Sprint(name, "-", i), name+"-expected")
+			}
+		}
+	})
 }

@@ -45,7 +45,7 @@ type Shard struct {
 
 // OpenShard reads from the ledger how much this agent has already reported for a shard, so that limits survive a restart.
 func (o *Outbox) OpenShard(s *Shard) {
-	err := o.o.Store.WithLedger(s.ID, func(l *ledger.Ledger) {
+	err := o.o.Store.WithUnarchivedLedger(s.ID, func(l *ledger.Ledger) {
 		reported := l.Said(o.o.Author.ID)
 		s.accountingEntries, s.failureBytes = reported.Asides, reported.Failures*jobs.MaxFailureText
 	})

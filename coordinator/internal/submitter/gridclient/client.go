@@ -212,7 +212,7 @@ func (g *Client) openCopies() (err error) {
 	if err != nil {
 		return err
 	}
-	g.fetcher = recordfetch.New(g.Store, pullStallTimeout)
+	g.fetcher = recordfetch.New(storeSink{g.Store}, pullStallTimeout)
 	g.Blobs, err = blobs.OpenDir(filepath.Join(g.temp.Path, "blobs"), 0)
 	return err
 }

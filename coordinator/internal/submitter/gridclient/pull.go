@@ -107,3 +107,12 @@ func (g *Client) isSealedWithoutReports(shard jobs.ShardID) bool {
 	_, sealed := g.Store.UnarchivedOver(shard.Job)
 	return sealed && err == nil && job.Manifest.Rerun == nil && !slices.Contains(g.Store.OwnShards(), shard)
 }
+
+// storeSink makes a store a recordfetch.Sink.
+type storeSink struct{ *records.Store }
+
+// Has implements recordfetch.Sink. After a read error the record is pulled, and Add repeats the lookup and returns its error.
+func (s storeSink) Has(id jobs.Digest) bool {
+	has, err := s.Query().Has(id)
+	return has && err == nil
+}
