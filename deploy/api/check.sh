@@ -26,6 +26,7 @@ accepted=(
   '- \./jobs/notice\..*'
   # Nor are these, which agent/ and coordinator/ share.
   '- \./jobs/backoff\..*'
+  '- \./jobs/boltheader\..*'
   '- \./jobs/eviction\..*'
   '- \./jobs/tools\..*'
 )

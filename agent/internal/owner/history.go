@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/boltheader"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -82,8 +82,7 @@ type History struct {
 func OpenHistory(state string, log *slog.Logger) (*History, error) {
 	path, aside := filepath.Join(state, historyFile), filepath.Join(state, damagedFile)
 	db, err := openDB(path)
-	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) ||
-		errors.Is(err, errPanic) {
+	if boltheader.IsDamaged(err) || errors.Is(err, errPanic) {
 		log.Warn("the history is damaged; starting a new one", "err", err, "kept_as", aside)
 		if err := os.Rename(path, aside); err != nil {
 			return nil, fmt.Errorf("put the damaged history aside: %w", err)

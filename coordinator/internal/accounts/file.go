@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -18,6 +17,7 @@ import (
 
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
+	"idlegrid/jobs/boltheader"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -136,8 +136,7 @@ func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return jobs.Errorf(jobs.Exists, "%s is in use by another process", path)
-	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch),
-		strings.HasPrefix(err.Error(), "file size too small"): // bbolt has no error value for this.
+	case boltheader.IsDamaged(err):
 		return jobs.Errorf(jobs.Corrupt, "%s: %w", path, err)
 	}
 	return fmt.Errorf("open the accounts: %w", err)

@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +26,7 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/boltheader"
 )
 
 // Options configure a DB.
@@ -94,7 +94,7 @@ func (d *DB) open() (err error) {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s is in use by another process", d.o.Path),
 			"each agent and coordinator needs a state folder of its own; stop the other one or name another with --state")
-	case isBadHeader(err):
+	case boltheader.IsDamaged(err):
 		return d.MarkDamaged(err)
 	case err != nil:
 		if errors.Is(statErr, fs.ErrNotExist) {
@@ -104,13 +104,6 @@ func (d *DB) open() (err error) {
 	}
 	d.pageSize = int64(d.bolt.Info().PageSize)
 	return nil
-}
-
-// isBadHeader reports whether bbolt.Open has rejected the file's content. The errors are listed, because bbolt returns some errors of
-// the system as plain text, such as that of a full disk on Windows. It has no error value for a truncated header.
-func isBadHeader(err error) bool {
-	return errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) ||
-		err != nil && strings.HasPrefix(err.Error(), "file size too small")
 }
 
 func (d *DB) createBuckets(tx *bbolt.Tx) error {
@@ -157,7 +150,7 @@ func Hold(path string) (release func() error, inUse bool, err error) {
 		return db.Close, false, nil
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, true, nil
-	case errors.Is(err, fs.ErrNotExist), isBadHeader(err):
+	case errors.Is(err, fs.ErrNotExist), boltheader.IsDamaged(err):
 		return nothing, false, nil // no file, or one that is damaged, which the lock did not keep from being read
 	case isEmpty(path):
 		return nothing, false, nil // made, and killed at once: bbolt, which has the lock here, would write its first pages

@@ -106,9 +106,6 @@ func TestAPanicOnADamagedPageIsDamage(t *testing.T) {
 }
 
 func TestErrorsOfTheSystemAreNoDamage(t *testing.T) {
-	if isBadHeader(errors.New("truncate: There is not enough space on the disk")) {
-		t.Error("a full disk on Windows counts as damage")
-	}
 	d, _ := openFilled(t)
 	must(t, d.Close())
 	if err := d.prefetch(d.pageSize); !errors.Is(err, fs.ErrClosed) || d.Damage() != nil {
