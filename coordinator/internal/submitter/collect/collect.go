@@ -64,6 +64,13 @@ type Result struct {
 	Undelivered error
 	// FailuresWithoutOutput counts the failed units whose output the sink wanted in the last round, and did not get.
 	FailuresWithoutOutput uint64
+	// Unconfirmed counts the accepted units that come from the sink's results folder, and that no report on the grid confirms.
+	Unconfirmed uint64
+}
+
+// UnconfirmedNotice returns the message for a result with unconfirmed units.
+func (r Result) UnconfirmedNotice() notice.Notice {
+	return notice.Infof("keeping the saved results of %s, although the PCs that are in reach have no valid report of them", program.Count(r.Unconfirmed, "unit"))
 }
 
 // collector is one call of Run.
@@ -183,7 +190,7 @@ func (c *collector) isFinal(now progress, held bool, left remainder) bool {
 }
 
 func (c *collector) result(left remainder, held bool) Result {
-	r := Result{Rows: c.rows, State: c.job.Ended(), Undelivered: left.undelivered, FailuresWithoutOutput: left.withoutOutput}
+	r := Result{Rows: c.rows, State: c.job.Ended(), Undelivered: left.undelivered, FailuresWithoutOutput: left.withoutOutput, Unconfirmed: left.unconfirmed}
 	switch {
 	case r.State != "":
 		r.Undelivered = cmp.Or(r.Undelivered, left.unreachable)

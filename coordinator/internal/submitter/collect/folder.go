@@ -96,7 +96,7 @@ func (f *Folder) Put(unit uint64, r *results.Result) error {
 }
 
 // Fallback implements Sink.
-func (*Folder) Fallback() *results.Folder { return nil }
+func (f *Folder) Fallback() *results.Folder { return f.open }
 
 // End implements Sink. It saves units.json.
 func (f *Folder) End(r Round) error {

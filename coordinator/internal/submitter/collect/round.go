@@ -28,6 +28,7 @@ type roundOptions struct {
 type remainder struct {
 	delivered          uint64 // accepted results, in this round
 	open, failed, lost uint64 // units
+	unconfirmed        uint64 // see Result.Unconfirmed
 	withoutOutput      uint64 // see Result.FailuresWithoutOutput
 	// undelivered is the first result that is missing, and unreachable the first that a later round may be able to fetch.
 	undelivered, unreachable error
@@ -139,7 +140,11 @@ func (p *pass) inspect(u *job.Unit, row results.Row, receiver job.Receiver) erro
 		p.packs[pack] = true
 	}
 	switch {
+	case row.Status == ledger.Accepted && u.Unconfirmed:
+		p.left.unconfirmed++
 	case row.Status == ledger.Accepted:
+	case row.Status == ledger.Sealed:
+		p.noteUnavailable(u, row)
 	case row.Status != ledger.Open:
 		p.left.failed++
 	case row.Unavailable():

@@ -30,11 +30,16 @@ func (t tally) accepted() int { return t.units - t.failed - t.open }
 func listMissing(rows *results.Rows) tally {
 	t := tally{units: int(rows.Len())}
 	for row := range rows.All() {
-		if row.Status == ledger.Accepted || row.Status == ledger.Sealed {
+		if row.Status == ledger.Accepted {
 			continue
 		}
 		if t.failed+t.open == 0 {
 			t.firstMissing = row.Unit
+		}
+		if row.Status == ledger.Sealed { // Its report is missing, which is not a failure.
+			t.open++
+			t.unavailable.add(row.Unit, "not written", row.Reason)
+			continue
 		}
 		if row.Status != ledger.Open {
 			t.failed++

@@ -246,6 +246,9 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, gridclient.ErrKeepersOff) {
 		return d.fillFromFolder(ctx, sink, err)
 	}
+	if err == nil && d.Unconfirmed > 0 {
+		err = d.reportUnconfirmed()
+	}
 	if err != nil || d.reviewer == nil {
 		return err
 	}

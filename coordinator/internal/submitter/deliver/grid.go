@@ -50,6 +50,20 @@ func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridEr
 	return err
 }
 
+// reportUnconfirmed notifies the user of results that only the folder has, and keeps their job from being sealed. Their reports may
+// be missing because of a revocation that has not reached this client, and a seal would prevent the recomputation.
+func (d *delivery) reportUnconfirmed() error {
+	n := d.UnconfirmedNotice()
+	if d.Steps.Seal == SealNow {
+		return jobs.Errorf(jobs.Unavailable, "the job cannot be sealed yet: %s", n.Text)
+	}
+	d.Steps.Seal = SealNever
+	if d.hooks.Notify != nil {
+		d.hooks.Notify(n)
+	}
+	return nil
+}
+
 // Inputs implements Source.
 func (g Grid) Inputs(ctx context.Context) ([]manifest.Input, error) { return g.Job.Inputs(ctx) }
 

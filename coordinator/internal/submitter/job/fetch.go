@@ -27,6 +27,8 @@ const (
 	packSpace = 256 << 20
 	// parallelUnits is how many units are delivered at the same time. Most of that time goes into creating files.
 	parallelUnits = 4
+	// notFetchedReason is in the row of an accepted unit until its download has ended.
+	notFetchedReason = "not fetched"
 )
 
 // Receiver receives the results of one call of Fetch. Only Put is required.
@@ -37,7 +39,7 @@ type Receiver struct {
 	Has func(unit uint64) (jobs.Digest, bool)
 	// WantsFailure reports whether to fetch the output of a unit whose last attempt has failed. The unit may still be open.
 	WantsFailure func(unit uint64, status ledger.Status) bool
-	// Fallback is a results folder of the job that supplies the outcomes which no peer does.
+	// Fallback is a results folder of the job that supplies the outcomes which no peer does, even without their reports.
 	Fallback *results.Folder
 }
 
@@ -52,6 +54,9 @@ type fetcher struct {
 	to    Receiver
 	rows  []results.Row
 	tried map[int][]ledger.ReportRef // the reports whose pack did not supply a unit
+
+	sealed bool         // the job
+	voided []jobs.KeyID // see gridclient.Client.Voided
 
 	space, deliveries *semaphore.Weighted
 
@@ -68,6 +73,7 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 	f := &fetcher{
 		Window: w, job: j, to: to, rows: make([]results.Row, len(w.Units)), tried: map[int][]ledger.ReportRef{}, lineages: lineages{},
 		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
+		sealed: j.Ended() == gridclient.StateSealed, voided: j.client.Voided(),
 	}
 	var wanted []int
 	var err error
@@ -76,6 +82,11 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 		if w.Units[i].Run == nil {
 			err = f.restore(ctx, i, err)
 			continue
+		}
+		if w.Units[i].Status != ledger.Accepted {
+			if err = cmp.Or(err, f.keepSaved(ctx, i)); w.Units[i].Unconfirmed {
+				continue
+			}
 		}
 		present, checkErr := f.presentDigest(i)
 		if err = cmp.Or(err, checkErr); f.startRow(i, present) {
@@ -90,7 +101,7 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 			wanted, err = f.switchToOtherRuns(wanted)
 		}
 	}
-	if err == nil && len(f.tried) > 0 {
+	if err = cmp.Or(err, f.keepSavedIfUnfetched(ctx)); err == nil && len(f.tried) > 0 {
 		f.reportLost(ctx)
 	}
 	return f.rows, cmp.Or(err, context.Cause(ctx))
@@ -149,10 +160,12 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		}
 		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
 	case !u.From.Pack.IsZero():
-		row.Status, row.Reason = ledger.Open, "not fetched"
+		row.Status, row.Reason = ledger.Open, notFetchedReason
 		return true
 	case u.Status == ledger.Dead:
 		row.Reason = "it did not get done before the job ended"
+	case f.sealed:
+		row.Status, row.Reason = ledger.Sealed, sealedReason
 	}
 	return false
 }

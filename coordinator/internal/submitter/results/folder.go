@@ -83,6 +83,7 @@ type Folder struct {
 
 	mu       sync.Mutex // guards everything below
 	combined bool       // whether there may be a combined/
+	mayHave  []bool     // by unit: whether there may be a folder with a success
 }
 
 // Open opens or makes the results folder of a job, for one program at a time. A folder with the results of another job, or of
@@ -175,7 +176,7 @@ func (f *Folder) prepare() error {
 	if err := f.root.MkdirAll(unitsFolder, folderPerm); err != nil {
 		return fmt.Errorf("make the units' folder: %w", err)
 	}
-	f.rows = NewRows(f.job.Units)
+	f.rows, f.mayHave = NewRows(f.job.Units), make([]bool, f.job.Units)
 	return errors.Join(f.sweep("."), f.sweep(unitsFolder))
 }
 
@@ -267,11 +268,16 @@ func (f *Folder) clear() error {
 }
 
 // sweep removes what was left half-made and, if that is wanted, the folders of units that the job does not have any more.
+// It records which units have a folder.
 func (f *Folder) sweep(folder string) error {
 	var unwanted []string
 	var firstStale string
 	err := f.eachEntry(folder, func(e fs.DirEntry) error {
-		stale := folder == unitsFolder && isNumber(e.Name()) && !f.isUnit(e.Name())
+		if unit, ok := f.unitOf(e.Name()); ok && folder == unitsFolder {
+			f.setMayHave(unit, true)
+			return nil
+		}
+		stale := folder == unitsFolder && isNumber(e.Name())
 		if stale && !f.job.Replace {
 			if firstStale == "" || e.Name() < firstStale {
 				firstStale = e.Name()

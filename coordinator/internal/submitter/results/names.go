@@ -17,10 +17,10 @@ func (f *Folder) UnitDir(unit uint64) string {
 	return filepath.Join(f.dir, filepath.FromSlash(unitFolder(unit)))
 }
 
-// isUnit reports whether name is what unitFolder calls one of the job's units.
-func (f *Folder) isUnit(name string) bool {
+// unitOf returns the unit of the job whose folder has that name.
+func (f *Folder) unitOf(name string) (uint64, bool) {
 	unit, err := strconv.ParseUint(name, 10, 64)
-	return err == nil && unit < f.job.Units && unitFolder(unit) == path.Join(unitsFolder, name)
+	return unit, err == nil && unit < f.job.Units && unitFolder(unit) == path.Join(unitsFolder, name)
 }
 
 func isNumber(name string) bool {

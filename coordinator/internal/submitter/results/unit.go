@@ -139,6 +139,7 @@ func (f *Folder) Put(unit uint64, r *Result) error {
 	}
 	row := Row{Unit: unit, Status: r.Status, Digest: digest}.WithFailure(r.Failure)
 	f.Note(row)
+	f.setMayHave(unit, !r.Failure.Failed())
 	return nil
 }
 

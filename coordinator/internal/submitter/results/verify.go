@@ -32,12 +32,40 @@ func (f *Folder) NoteVerified() {
 
 // ReadUnit is Verified, and also returns the outcome. Its data can be read until the folder is closed.
 func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool) {
+	r, ok := f.readResult(unit)
+	return r.Stream, r.Digest, ok
+}
+
+// SavedResult is ReadUnit with the result's agent. It does not touch the disk for a unit that has had no folder since Open, so it
+// can be called for every open unit of a large job.
+func (f *Folder) SavedResult(unit uint64) (*Result, bool) {
+	f.mu.Lock()
+	mayHave := f.mayHave[unit]
+	f.mu.Unlock()
+	if !mayHave {
+		return nil, false
+	}
+	r, ok := f.readResult(unit)
+	return &r, ok
+}
+
+func (f *Folder) setMayHave(unit uint64, mayHave bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mayHave[unit] = mayHave
+}
+
+func (f *Folder) readResult(unit uint64) (Result, bool) {
 	o, meta, ok := f.read(unitFolder(unit))
 	if !ok || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
-		return nil, jobs.Digest{}, false
+		return Result{}, false
 	}
 	digest, err := jobs.ParseDigest(meta.Digest)
-	return o, digest, err == nil
+	r := Result{Status: ledger.Accepted, Stream: o, Digest: digest}
+	if err == nil && meta.Agent != "" {
+		r.Agent, err = jobs.ParseKeyID(meta.Agent)
+	}
+	return r, err == nil
 }
 
 // ReadCombined returns what is in combined/, if it is whole and did not fail.

@@ -1,0 +1,187 @@
+package gridtest_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// savedJob is a job of three units whose results folder and table are complete.
+type savedJob struct {
+	*gridtest.Job
+	g    *gridtest.Grid
+	home string // has the folder and the table
+
+	// These describe the last delivery.
+	notices  []string
+	followed int
+}
+
+// newSavedJob downloads a job, and then restores its only agent from a backup in which unit 0 is accepted, unit 1 has failed once,
+// and unit 2 has no report. Each run has another output. end is the type of the record that ends the job, or empty.
+func newSavedJob(g *gridtest.Grid, end string) *savedJob {
+	var runs [3]atomic.Int32
+	g.Work(func(u gridtest.Unit) gridtest.Result {
+		run := runs[u.Number].Add(1)
+		r := gridtest.Result{Outcome: record.Outcome{Stdout: fmt.Appendln(nil, u.Number, run)}}
+		if u.Number == 1 && run == 1 {
+			r.Failure = jobs.Failure{Kind: jobs.FailureTrap, Text: "bad luck"}
+		} else if u.Number > 0 {
+			r.Takes = 10 * time.Minute
+		}
+		return r
+	})
+	j, pc := &savedJob{Job: g.Submit(3, func(m *manifest.Manifest) { m.Retries = 2 }), g: g, home: g.T.TempDir()}, g.Agents[0]
+	time.Sleep(2 * time.Minute)
+	pc.Stop()
+	restore := pc.Snapshot()
+	pc.Start()
+	j.Await(time.Hour)
+	if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {
+		g.T.Fatal("the first download is not complete: ", err)
+	}
+	pc.Stop()
+	restore()
+	pc.Start()
+	time.Sleep(2 * time.Minute)
+	if end != "" {
+		endJob(g, j.Job, end)
+		awaitArchived(g, j.Job)
+	}
+	return j
+}
+
+func (j *savedJob) deliver(o deliver.Options) (report *deliver.Report, err error) {
+	o.Dir, o.Table, o.Overwrite = filepath.Join(j.home, "results"), filepath.Join(j.home, "table.csv"), true
+	j.notices, j.followed = nil, 0
+	asSubmitter(j.g, j.Job, func(c *gridclient.Client, job records.Job) error {
+		report, err = deliver.Run(j.g.T.Context(), deliver.Grid{Job: whole(c, job)}, o, deliver.Hooks{
+			Notify: func(n notice.Notice) { j.notices = append(j.notices, n.Text) },
+			OnUnit: func(uint64, results.Parameters, *results.Result) error {
+				j.followed++
+				return nil
+			},
+		})
+		return nil
+	})
+	return report, err
+}
+
+func (j *savedJob) files() map[string]string {
+	files := map[string]string{}
+	if err := filepath.WalkDir(j.home, func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(name)
+		files[name] = string(data)
+		return err
+	}); err != nil {
+		j.g.T.Fatal(err)
+	}
+	return files
+}
+
+// expectUnchanged expects a complete delivery that changes no file and has one notice.
+func (j *savedJob) expectUnchanged(o deliver.Options) {
+	j.g.T.Helper()
+	before := j.files()
+	report, err := j.deliver(o)
+	if after := j.files(); err != nil || !report.Complete() || !maps.Equal(before, after) {
+		j.g.T.Fatalf("error %v; units.json is %s", err, after[filepath.Join(j.home, "results", "units.json")])
+	}
+	if len(j.notices) != 1 || !strings.Contains(j.notices[0], "2 units") || o.Follow && j.followed != 3 {
+		j.g.T.Errorf("notices %q; %d units were followed", j.notices, j.followed)
+	}
+}
+
+func TestPartialTallyLeavesACompleteFolderAlone(t *testing.T) {
+	for name, end := range map[string]string{"sealed": record.TypeSeal, "cancelled": record.TypeCancel} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 1, func(g *gridtest.Grid) {
+				j := newSavedJob(g, end)
+				j.expectUnchanged(deliver.Options{})
+				j.expectUnchanged(deliver.Options{NoFolder: true})
+				j.expectUnchanged(deliver.Options{Wait: true, Follow: true})
+			})
+		})
+	}
+}
+
+func TestSealedUnitWithoutReportOrFilesIsNotOpen(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, record.TypeSeal)
+		units := filepath.Join(j.home, "results", "units")
+		removeErr := errors.Join(os.RemoveAll(filepath.Join(units, "000000")), os.Remove(filepath.Join(units, "000002", "stdout")))
+		report, err := j.deliver(deliver.Options{})
+		if err := errors.Join(removeErr, err); err != nil {
+			g.T.Fatal(err)
+		}
+		for unit, want := range []ledger.Status{ledger.Accepted, ledger.Accepted, ledger.Sealed} {
+			if row := report.Rows.At(uint64(unit)); row.Status != want {
+				t.Errorf("%+v, expected %s", row, want)
+			}
+		}
+		if !report.TableKept || jobs.KindOf(report.Undelivered) != jobs.Unavailable {
+			t.Errorf("the table is kept: %t; undelivered: %v", report.TableKept, report.Undelivered)
+		}
+	})
+}
+
+func TestFolderOutlastsStewardsThatLostState(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "")
+		j.expectUnchanged(deliver.Options{})
+		if _, err := j.deliver(deliver.Options{Seal: deliver.SealNow}); jobs.KindOf(err) != jobs.Unavailable {
+			t.Errorf("sealing results that the grid does not confirm: %v", err)
+		}
+		if report, err := j.deliver(deliver.Options{Wait: true, Seal: deliver.SealNow}); err != nil || !report.Complete() || len(j.notices) > 0 {
+			t.Errorf("after the units have run again: %v, %q", err, j.notices)
+		}
+	})
+}
+
+func TestFolderOutlastsOtherRunsThatCannotBeFetched(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "")
+		j.Await(time.Hour)
+		endJob(g, j.Job, record.TypeSeal)
+		time.Sleep(3 * time.Hour) // The agent deletes the packs.
+		j.expectUnchanged(deliver.Options{})
+	})
+}
+
+func TestSavedResultsOfARevokedAgentDoNotCount(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j, id := newSavedJob(g, ""), g.Agents[0].Node().ID()
+		g.Work(gridtest.Takes(time.Hour))
+		g.Add(peer.AlwaysOn).Start()
+		g.AwaitPool(2)
+		g.Agents[0].Stop()
+		revoke(g, &gridv1.RevokeRequest{Key: id.String()})
+		time.Sleep(2 * time.Minute)
+		if report, err := j.deliver(deliver.Options{}); err != nil || report.Rows.Any(func(r results.Row) bool { return r.Status != ledger.Open }) {
+			t.Errorf("not all units are open: %v, %q", err, j.notices)
+		}
+	})
+}
