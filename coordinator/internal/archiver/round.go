@@ -53,24 +53,29 @@ func (r round) archive(ctx context.Context, list []records.Job) error {
 
 // sendToKeepers gives a recount to the agents that clients ask. The others fetch it when they sync their archives.
 func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer records.Offer) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	var keepers [][]byte
 	for _, shard := range tally.GetShards() {
 		keepers = append(keepers, shard.GetKeepers()...)
 	}
 	for _, m := range records.Keepers(keepers, r.members) {
-		if m.Revision < peer.RevisionArchive { // It was downgraded.
+		if r.hung[m.ID] || m.Revision < peer.RevisionArchive { // A keeper may have been downgraded.
 			continue
 		}
-		conn, err := r.Dial(m.Address, m.ID)
-		if err == nil {
-			_, err = records.Push(ctx, conn, []records.Offer{offer}, false)
-		}
-		if err != nil {
+		if err := r.send(ctx, m, offer); err != nil {
+			r.hung[m.ID] = errors.Is(err, context.DeadlineExceeded)
 			r.Log.Debug("cannot send a recount", "keeper", m.ID, "err", err)
 		}
 	}
+}
+
+func (r round) send(ctx context.Context, to peer.Member, offer records.Offer) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	conn, err := r.Dial(to.Address, to.ID)
+	if err == nil {
+		_, err = records.Push(ctx, conn, []records.Offer{offer}, false)
+	}
+	return err
 }
 
 // countJob returns a job's tally, or nil if a shard cannot be counted. A shard keeps its part of the old tally, which may be nil,
