@@ -1,63 +1,97 @@
 package steward
 
 import (
-	"errors"
 	"path/filepath"
 	"testing"
-	"time"
 
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// archivedShard replaces the bench's store by one with an archive, and returns a shard in it that the bench stewards.
-func (b *bench) archivedShard() jobs.ShardID {
+func (b *bench) askForCount(who *identity.Identity, shard jobs.ShardID) *gridv1.SummaryReply {
+	b.t.Helper()
+	reply, err := b.Summary(b.as(who), &gridv1.SummaryRequest{Shard: records.ShardToProto(shard), Count: true})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return reply
+}
+
+// usePeerStore replaces the steward, because the bench's own store is a reader's and takes no tallies.
+func (b *bench) usePeerStore() {
+	b.t.Helper()
+	o := b.o
 	store, err := records.Open(records.Options{
-		Path: filepath.Join(b.t.TempDir(), "records.db"), Root: b.coordinator.Root, Self: b.o.Self, Members: b.members, Log: b.log,
+		Path: filepath.Join(b.t.TempDir(), "records.db"), Root: b.coordinator.Root, Self: o.Self, Members: b.members, Log: o.Log,
 	})
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.t.Cleanup(b.closeStore)
-	b.store, b.o.Store = store, store
-	id := b.jobOf(true).ID
-	tally, err := records.SignTally(&gridv1.Tally{Job: id[:], Archived: time.Now().Unix(), Shards: []*gridv1.ShardTally{{}}}, b.coordinator)
+	o.Store = store
+	b.store, b.Steward = store, New(o)
+	b.t.Cleanup(func() {
+		b.Close()
+		if err := store.Close(); err != nil {
+			b.t.Error(err)
+		}
+	})
+}
+
+// archivedJob returns a job of two shards, of which the first has two reports and the second one. All four agents are keepers.
+func (b *bench) archivedJob(end string) records.Job {
+	b.t.Helper()
+	b.usePeerStore()
+	j := b.job(true, manifest.ShardBundles+5, 1)
+	b.add(false, b.offer(end, (&record.Cancel{Job: j.ID}).Encode(), b.submitter)) // A seal has the same encoding.
+	b.report(1, j, false, 0, 1)
+	b.report(2, j, false, 1)
+	b.report(1, j, false, manifest.ShardBundles)
+	tally := &gridv1.Tally{Job: j.ID[:], Archived: j.Manifest.Created.Unix()}
+	for n := range j.Manifest.Shards() {
+		count := b.askForCount(b.coordinator, shardOf(j, n)).GetCount()
+		for _, agent := range b.agents {
+			id := agent.ID()
+			count.Keepers = append(count.Keepers, id[:])
+		}
+		tally.Shards = append(tally.Shards, count)
+	}
+	offer, err := records.SignTally(tally, b.coordinator)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.add(false, b.offer(record.TypeCancel, (&record.Cancel{Job: id}).Encode(), b.submitter), tally)
-	return jobs.ShardID{Job: id}
+	b.add(false, offer)
+	return j
 }
 
-func (b *bench) closeStore() {
-	if err := b.store.Close(); err != nil {
-		b.t.Error(err)
-	}
-}
-
-func TestAnArchivedJobIsNotLoadedUnderTheLock(t *testing.T) {
-	b := newBench(t)
-	shard := b.archivedShard()
-	reply := b.ask(1, shard, 1, &gridv1.Run{Count: 1})
-	if len(reply.GetDrop()) != 1 || len(reply.GetLend()) > 0 || reply.GetOpen() > 0 || len(b.shards) > 0 {
-		t.Errorf("reply %v, with %d lenders", reply, len(b.shards))
-	}
-	if err := b.withLedger(shard, func(*ledger.Ledger) {}); err == nil {
-		t.Error("the ledger was loaded")
+func TestEachArchivedShardHasItsOwnSummary(t *testing.T) {
+	for _, end := range []string{record.TypeSeal, record.TypeCancel} {
+		inBench(t, func(t *testing.T, b *bench) {
+			j := b.archivedJob(end)
+			for n, want := range []struct{ units, useful, cpu uint64 }{{manifest.ShardBundles, 2e6, 3e6}, {5, 1e6, 1e6}} {
+				r := b.askForCount(b.submitter, shardOf(j, uint32(n))) // Only the coordinator gets a count.
+				if r.GetSealed()+r.GetDead() != want.units || (r.GetDead() > 0) != (end == record.TypeCancel) || r.GetOpen() > 0 || r.GetCount() != nil ||
+					r.GetUsefulCpuUs() != want.useful || r.GetCpuUs() != want.cpu || len(r.GetKeepers()) != 4 || r.GetStewards() != peer.Copies {
+					t.Errorf("%s, shard %d: %v", end, n, r)
+				}
+			}
+		})
 	}
 }
 
-func TestAReadErrorReachesTheStewardsCaller(t *testing.T) {
-	b := newBench(t)
-	shard := records.ShardToProto(b.archivedShard())
-	b.closeStore()
-	if _, err := b.Local(&gridv1.ExchangeRequest{Shard: shard, Slots: 1}); !errors.Is(err, records.ErrRead) {
-		t.Errorf("exchange: %v", err)
-	}
-	if _, err := b.Summary(b.as(b.coordinator), &gridv1.SummaryRequest{Shard: shard}); !errors.Is(err, records.ErrRead) {
-		t.Errorf("summary: %v", err)
-	}
+func TestLateReportChangesTheCountButNotTheSummary(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		j := b.archivedJob(record.TypeCancel)
+		b.report(3, j, false, manifest.ShardBundles+1)
+		if c := b.askForCount(b.coordinator, shardOf(j, 1)).GetCount(); c.GetReports() != 2 || len(c.GetAuthorChecksums()) != 2 || c.GetCpuUs() != 2e6 {
+			t.Errorf("count: %v", c)
+		}
+		if r := b.askForCount(b.submitter, shardOf(j, 1)); r.GetCpuUs() != 1e6 {
+			t.Errorf("summary: %v", r)
+		}
+	})
 }

@@ -23,7 +23,6 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // Pool is a coordinator's view of a pool.
@@ -99,28 +98,6 @@ func (p *Pool) Cancel(id jobs.JobID) {
 	p.t.Helper()
 	c := record.Cancel{Job: id}
 	p.add(record.Sign(record.TypeCancel, c.Encode(), p.submitter.Key), p.submitter)
-}
-
-// Archive cancels and archives a job with one shard.
-func (p *Pool) Archive(id jobs.JobID, count *gridv1.ShardTally) {
-	p.t.Helper()
-	p.Cancel(id)
-	offer, err := records.SignTally(&gridv1.Tally{Job: id[:], Archived: time.Now().Unix(), Shards: []*gridv1.ShardTally{count}}, p.coordinator)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.add(offer.Envelope, p.coordinator)
-}
-
-// UnreadableStore returns a store in which every lookup in the archive fails.
-func UnreadableStore(t testing.TB) *records.Store {
-	t.Helper()
-	p := NewPool(t, 0)
-	p.Archive(p.Admit("archived", nil).ID, &gridv1.ShardTally{})
-	if err := p.Store.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return p.Store
 }
 
 // Admit puts an admitted job into the store.
