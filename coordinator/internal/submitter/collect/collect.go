@@ -70,7 +70,7 @@ type Result struct {
 
 // UnconfirmedNotice returns the message for a result with unconfirmed units.
 func (r Result) UnconfirmedNotice() notice.Notice {
-	return notice.Infof("keeping the saved results of %s, although the PCs that are in reach have no valid report of them", program.Count(r.Unconfirmed, "unit"))
+	return notice.Infof("keeping the saved results of %s, which the PCs that are in reach cannot confirm", program.Count(r.Unconfirmed, "unit"))
 }
 
 // collector is one call of Run.

@@ -109,14 +109,14 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 
 func (f *fetcher) number(i int) uint64 { return f.First + uint64(i) }
 
-// restore delivers a reused result, unless the fetch has already failed.
+// restore delivers a reused result. After the fetch has failed, it only lists a result that the receiver already has.
 func (f *fetcher) restore(ctx context.Context, i int, failed error) (err error) {
+	to := reuse.Destination{Put: f.to.Put, Has: f.to.Has, Fallback: f.to.Fallback}
 	if failed != nil {
-		f.rows[i] = results.Row{Unit: f.number(i), Status: ledger.Open}
-		return failed
+		to.Put = nil
 	}
-	f.rows[i], err = f.job.reuse.Restore(f.number(i), reuse.Destination{Put: f.to.Put, Has: f.to.Has, Fallback: f.to.Fallback})
-	return cmp.Or(f.skip(ctx, err, i), context.Cause(ctx))
+	f.rows[i], err = f.job.reuse.Restore(f.number(i), to)
+	return cmp.Or(failed, f.skip(ctx, err, i), context.Cause(ctx))
 }
 
 // reported returns the digest under which reports name an outcome of a unit.

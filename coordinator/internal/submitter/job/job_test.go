@@ -1,6 +1,8 @@
 package job
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -126,6 +128,24 @@ func TestOneListOfUnitsFromRunsAndTheCache(t *testing.T) {
 	}
 	if w, err := j.Window(3, 4); err != nil || w.Units[0].Run.ID != retry.ID {
 		t.Errorf("a window in the middle: %+v, %v", w, err)
+	}
+}
+
+func TestAnInterruptedFetchKeepsReusedUnitsAccepted(t *testing.T) {
+	c := newChangedJob(t)
+	j := Of(c.Client.Client, c.original, Options{})
+	w, err := j.Window(0, j.Units())
+	must(t, err)
+	saved := record.Outcome{Stdout: []byte("c")}
+	for _, has := range []bool{true, false} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		rows, err := j.Fetch(ctx, w, Receiver{
+			Put: func(uint64, *results.Result) error { interrupt(); return nil },
+			Has: func(unit uint64) (jobs.Digest, bool) { return saved.Digest(), has && unit == 2 },
+		})
+		if !errors.Is(err, context.Canceled) || (rows[2].Status == ledger.Accepted) != has {
+			t.Errorf("saved %t: %+v, %v", has, rows[2], err)
+		}
 	}
 }
 

@@ -196,6 +196,7 @@ type Destination struct {
 }
 
 // Restore delivers the result of a reused unit and returns its row. If the result is gone or distrusted, the row is open and says so.
+// Without a Put, it delivers nothing, and accepts only a result that the destination has.
 func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 	accepted := results.Row{Unit: n, Status: ledger.Accepted, Digest: j.reused[n]}
 	gone := results.Row{Unit: n, Status: ledger.Open, Reason: Gone, Absence: results.Stale}
@@ -211,6 +212,9 @@ func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 		if digest, ok := to.Has(n); ok && digest == j.reused[n] {
 			return accepted, nil
 		}
+	}
+	if to.Put == nil {
+		return results.Row{Unit: n, Status: ledger.Open}, nil
 	}
 	unit, err := j.Plan.Unit(n)
 	if err != nil {
