@@ -173,7 +173,7 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 	for _, shard := range store.OwnShards() {
 		scope := records.Scope{Shard: shard, Reports: true}
 		digest, err := store.Query().Digest(scope) // It fails only for an archived job, which is not runnable.
-		if err != nil || store.Runnable(shard.Job) != nil || h.offered[shard] == digest {
+		if err != nil || !store.IsRunnable(shard.Job) || h.offered[shard] == digest {
 			continue
 		}
 		digests[shard] = digest

@@ -70,7 +70,7 @@ type environmentStore interface {
 // expirePrivateEnvironments has the Runner delete private packages once their jobs are sealed, cancelled or expired.
 func (a *Agent) expirePrivateEnvironments() {
 	if store, ok := a.o.Runner.(interface{ SetLiveJobs(func(jobs.JobID) bool) }); ok {
-		store.SetLiveJobs(func(id jobs.JobID) bool { return a.node.Store.Runnable(id) == nil })
+		store.SetLiveJobs(func(id jobs.JobID) bool { return a.node.Store.IsRunnable(id) })
 	}
 }
 

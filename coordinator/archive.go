@@ -37,18 +37,18 @@ func (c *Coordinator) keepArchiveAccounted(ctx context.Context) {
 	}
 }
 
-// accountArchive brings the accounts up to date with all tallies.
+// accountArchive brings the accounts up to date with all tallies that can be read.
 func (c *Coordinator) accountArchive(ctx context.Context) error {
 	ids, err := c.node.Store.ArchivedIDs()
 	if err != nil {
 		return err
 	}
 	for _, id := range ids {
-		if err := cmp.Or(c.accountTally(id), ctx.Err()); err != nil {
-			return err
+		if err = cmp.Or(err, c.accountTally(id)); ctx.Err() != nil {
+			return ctx.Err()
 		}
 	}
-	return nil
+	return err
 }
 
 func (c *Coordinator) accountRound(look accounts.Look, now time.Time) {

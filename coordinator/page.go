@@ -255,7 +255,7 @@ func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Jo
 func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job, withoutKeepAwake int) []timing.Notice {
 	var report timing.Report
 	for _, run := range append([]records.Job{j}, retries...) {
-		if c.node.Store.Runnable(run.ID) != nil {
+		if !c.node.Store.IsRunnable(run.ID) {
 			continue
 		}
 		number := run.Manifest.Original

@@ -121,7 +121,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		results = append(results, r)
 		bytes += r.outcome.Size()
 		if r.err != nil || r.Killed || r.Failure.Kind == jobs.FailureMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
-			w.o.Storage.Store.Runnable(sl.shard.id.Job) != nil || !sl.Advance() {
+			!w.o.Storage.Store.IsRunnable(sl.shard.id.Job) || !sl.Advance() {
 			return results
 		}
 	}

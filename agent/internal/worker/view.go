@@ -91,7 +91,7 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 		Conditions: schedule.Held.If(j.Control().Held) |
 			schedule.Refused.If(j.refusal != nil) |
 			schedule.NoRoom.If(j.discardedBytes > 0 && w.roomFor(j) < int64(w.outbox.Backlog())+j.discardedBytes) |
-			schedule.Ended.If(queued > 0 && (now.After(j.Manifest.Expires) || w.o.Storage.Store.Runnable(j.ID) != nil)),
+			schedule.Ended.If(queued > 0 && (now.After(j.Manifest.Expires) || !w.o.Storage.Store.IsRunnable(j.ID))),
 	}
 	return v
 }

@@ -44,7 +44,7 @@ func (n *Node) MayLackArchivedJobs() bool { return n.absences.Load() > 0 && len(
 // doubtJob makes the spreader ask its informants at once about an old job that this peer has just learned. Its source may have been
 // away too, and the job may be among the archived ones that this peer lacks.
 func (n *Node) doubtJob(id jobs.JobID) {
-	if n.absences.Load() == 0 || n.Store.Runnable(id) != nil {
+	if n.absences.Load() == 0 || !n.Store.IsRunnable(id) {
 		return
 	}
 	if job, err := n.Store.Job(id); err == nil && n.gridTime().Sub(job.Manifest.Created) > time.Minute {

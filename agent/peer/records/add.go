@@ -104,6 +104,11 @@ func (s *Store) admitOne(o Offer, id jobs.Digest) (*accepted, error) {
 	if err := s.verify(&a, s.o.Wall()); err != nil {
 		return nil, err
 	}
+	if s.Expired(a.job) { // The clock has gone back. The manifest alone would bring the job back without its end.
+		if err := s.load([]jobs.JobID{a.job}, s.o.Wall()); err != nil {
+			return nil, err
+		}
+	}
 	return &a, s.reserve(&a)
 }
 

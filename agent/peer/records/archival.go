@@ -38,7 +38,7 @@ func (s *Store) addTallies(ctx context.Context, tallies, offers []Offer) (kept [
 			add = append(add, a)
 		}
 	}
-	for part := range slices.Chunk(add, jobsPerCommit) {
+	for part := range slices.Chunk(add, jobsPerTransaction) {
 		if err := ctx.Err(); err != nil {
 			return kept, refused, err
 		}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 )
 
@@ -13,33 +14,47 @@ const maxLoadedArchived = 256
 // archiveCache is the archived jobs whose ledgers or quotas are in use. Any of them can be unloaded at any time.
 type archiveCache struct{ *jobSet }
 
-// withLoaded calls use under the lock with a job that the caller knows to be archived.
-func (c *archiveCache) withLoaded(id jobs.JobID, now time.Time, use func(*wholeJob) error) error {
+// withCached is jobSet.with, but does not wait for the lock. The caller can read the file sooner than a load may end.
+func (c *archiveCache) withCached(id jobs.JobID, use func(*wholeJob)) bool {
+	if !c.mu.TryLock() {
+		return false
+	}
+	defer c.mu.Unlock()
+	job := c.jobs[id]
+	if job != nil {
+		use(job)
+	}
+	return job != nil
+}
+
+// withLoaded calls use under the lock with a job that the caller knows to be archived. The caller must delete the displaced records.
+func (c *archiveCache) withLoaded(id jobs.JobID, now time.Time, use func(*wholeJob) error) (displaced []stored.Key, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.jobs[id] == nil {
-		if err := c.loadLocked(id, now); err != nil {
-			return err
+		if displaced, err = c.loadLocked(id, now); err != nil {
+			return displaced, err
 		}
 	}
 	c.jobs[id].unused = false
-	return use(c.jobs[id])
+	return displaced, use(c.jobs[id])
 }
 
-func (c *archiveCache) loadLocked(id jobs.JobID, now time.Time) error {
-	found, err := c.readJob(id)
+func (c *archiveCache) loadLocked(id jobs.JobID, now time.Time) (displaced []stored.Key, err error) {
+	list, err := readJobs(c.db, id)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	found := list[0]
 	if found.manifest == nil || pastTime(found.manifest, now) {
-		return errNoJob(id)
+		return nil, errNoJob(id)
 	}
 	if len(c.jobs) >= maxLoadedArchived {
 		c.removeLocked(c.byAge[rand.IntN(len(c.byAge))])
 	}
-	_, err = c.installLocked(found) // A read deletes nothing. Each load displaces the same records.
+	displaced, err = c.installLocked(found)
 	c.jobs[id].update((*summary).ensureOver)
-	return err
+	return displaced, err
 }
 
 // unload removes the jobs for which selects returns true.

@@ -107,3 +107,21 @@ func TestLoadedArchivedJobsAreBounded(t *testing.T) {
 		t.Errorf("%d jobs are loaded", loaded)
 	}
 }
+
+func TestAQuotaHoldsIfTheJobLeavesMemoryDuringAWrite(t *testing.T) {
+	w := newWorld(t)
+	s, j := w.store(), w.job(func(m *manifest.Manifest) { m.Units, m.Bundle, m.Retries = 1, 1, 0 })
+	var flood []records.Offer
+	for range records.Spare + 3 {
+		flood = append(flood, j.offered(j.report(j.about(failure(0), 0))))
+	}
+	slices.SortFunc(flood, func(a, b records.Offer) int { return a.Envelope.ID().Compare(b.Envelope.ID()) })
+	w.add(s, append(flood[1:], j.offer)...)
+	writeLowest := s.Begin(t, flood[0])
+	w.add(s, j.archived()...)
+	w.must(writeLowest())
+	j.units(s, 0)
+	if kept := len(s.IDs(j.reports(0))); kept != len(flood)-1 {
+		t.Errorf("%d of %d reports are on disk", kept, len(flood))
+	}
+}

@@ -443,7 +443,7 @@ func TestP5SweepOfEndedJobs(t *testing.T) {
 			t.Errorf("an hour after the restart: free %v, %v", free, err)
 		}
 		for _, j := range []*theJob{sealed, cancelled, live} {
-			if err := s.Runnable(j.id); (err == nil) != (j == live) || err != nil && jobs.KindOf(err) != jobs.Expired {
+			if err := s.Runnable(j.id); (err == nil) != (j == live) || s.IsRunnable(j.id) != (j == live) || err != nil && jobs.KindOf(err) != jobs.Expired {
 				t.Errorf("runnable: %v", err)
 			}
 		}

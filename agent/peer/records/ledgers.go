@@ -102,6 +102,9 @@ func (s *shardReports) useLedger(use func(*ledger.Ledger)) {
 }
 
 func (s *shardReports) loadIntoLedger(id jobs.Digest) {
+	if s.ledger == nil { // An earlier read has failed.
+		return
+	}
 	if r := s.readReport(id); r != nil {
 		s.addToLedger(id, r)
 	}

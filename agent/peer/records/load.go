@@ -48,23 +48,30 @@ func decodeEntry(db *dbfile.DB, e stored.Entry) (accepted, error) {
 	return a, nil
 }
 
-// readJob reads all records of a job. It changes nothing in the set.
-func (s *jobSet) readJob(id jobs.JobID) (*storedJob, error) {
-	job := &storedJob{id: id}
-	return stored.View(s.db, func(tx *stored.Tx) (*storedJob, error) {
-		job.isArchived = tx.IsArchived(id)
-		return job, tx.Each(id[:], func(e stored.Entry) error {
-			switch a, err := decodeEntry(s.db, e); {
-			case err == nil && a.key == e.Key:
-				job.add(a)
-			case e.Key.Kind() == stored.KindLater && !errors.Is(err, ErrDamaged):
-				job.unverified = append(job.unverified, Offer{Record: Record(e.Record)})
-			default:
-				return err
+// readJobs reads all records of some jobs in one transaction.
+func readJobs(db *dbfile.DB, ids ...jobs.JobID) ([]*storedJob, error) {
+	return stored.View(db, func(tx *stored.Tx) (list []*storedJob, _ error) {
+		for _, id := range ids {
+			job := &storedJob{id: id, isArchived: tx.IsArchived(id)}
+			if err := tx.Each(id[:], func(e stored.Entry) error { return job.addEntry(db, e) }); err != nil {
+				return nil, err
 			}
-			return nil
-		})
+			list = append(list, job)
+		}
+		return list, nil
 	})
+}
+
+func (j *storedJob) addEntry(db *dbfile.DB, e stored.Entry) error {
+	switch a, err := decodeEntry(db, e); {
+	case err == nil && a.key == e.Key:
+		j.add(a)
+	case e.Key.Kind() == stored.KindLater && !errors.Is(err, ErrDamaged):
+		j.unverified = append(j.unverified, Offer{Record: Record(e.Record)})
+	default:
+		return err
+	}
+	return nil
 }
 
 // add takes the records in the order of their keys, which begins with the manifest.
@@ -92,7 +99,7 @@ func firstBundle(r *record.Report) uint64 {
 }
 
 // installLocked adds a stored job to the set, in place of an earlier copy. The job is whole even after an error, because a ledger is
-// rebuilt when it is needed. Records are displaced if a process ended between adding one and deleting those that it had displaced.
+// rebuilt when it is needed. The file can have records beyond a quota after a crash, or if the job left memory during a write.
 func (s *jobSet) installLocked(from *storedJob) (displaced []stored.Key, err error) {
 	if old := s.jobs[from.id]; old != nil {
 		s.removeLocked(old)
@@ -125,41 +132,44 @@ type repairs struct {
 	unverified []Offer
 }
 
-// load reads jobs from the file, in place of their copies in memory. A job that cannot be read stays as it was.
+// load reads jobs from the file, in place of their copies in memory. If they cannot be read, they stay as they were.
 func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (todo repairs, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for _, id := range ids {
-		err = cmp.Or(err, u.loadLocked(id, now, &todo))
+	list, err := readJobs(u.db, ids...)
+	for _, job := range list {
+		switch {
+		case job.isArchived: // since the caller chose it
+		case job.manifest == nil:
+			todo.orphans = append(todo.orphans, job.id)
+		case pastTime(job.manifest, now):
+			u.expireLocked(job.id, job.manifest, now)
+		default:
+			delete(u.expired, job.id)
+			displaced, installErr := u.installLocked(job)
+			todo.displaced, todo.unverified = append(todo.displaced, displaced...), append(todo.unverified, job.unverified...)
+			err = cmp.Or(err, installErr)
+		}
 	}
 	return todo, err
 }
 
-func (u *unarchivedJobs) loadLocked(id jobs.JobID, now time.Time, todo *repairs) error {
-	switch job, err := u.readJob(id); {
-	case err != nil:
-		return err
-	case job.isArchived: // since the caller chose it
-	case job.manifest == nil:
-		todo.orphans = append(todo.orphans, id)
-	case pastTime(job.manifest, now):
-		u.expireLocked(id, job.manifest, now)
-	default:
-		delete(u.expired, id)
-		displaced, err := u.installLocked(job)
-		todo.displaced, todo.unverified = append(todo.displaced, displaced...), append(todo.unverified, job.unverified...)
-		return err
+// load brings unarchived jobs from the file into memory, and repairs their records. OnChange is not called.
+func (s *Store) load(ids []jobs.JobID, now time.Time) error {
+	for part := range slices.Chunk(ids, jobsPerTransaction) {
+		todo, err := s.unarchived.load(part, now)
+		if err := cmp.Or(err, s.repair(todo)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// load brings unarchived jobs from the file into memory, and repairs their records. A record whose type has become known is
-// verified, and stored a second time under its kind. OnChange is not called.
-func (s *Store) load(ids []jobs.JobID, now time.Time) error {
-	todo, loadErr := s.unarchived.load(ids, now)
+// repair verifies each record whose type has become known, and stores it a second time under its kind. It deletes the other leftovers.
+func (s *Store) repair(todo repairs) error {
 	add, _, refused, err := s.admit(todo.unverified)
 	for _, r := range refused {
 		s.log.Info("a record that was kept before its type was known does not count", "id", r.ID, "err", r.Reason)
 	}
-	return cmp.Or(loadErr, errors.Join(err, s.deleteJobs(todo.orphans), s.deleteRecords(todo.displaced), s.write(context.Background(), add)))
+	return errors.Join(err, s.deleteJobs(todo.orphans), s.deleteRecords(todo.displaced), s.write(context.Background(), add))
 }

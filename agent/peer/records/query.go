@@ -16,9 +16,14 @@ type Query struct{ s *Store }
 // Query returns the store's lookups.
 func (s *Store) Query() Query { return Query{s} }
 
+// inMemory calls use if a job is unarchived or cached, and reports whether it has done so.
+func (q Query) inMemory(id jobs.JobID, use func(*wholeJob)) bool {
+	return q.s.unarchived.with(id, use) || q.s.loaded.withCached(id, use)
+}
+
 // summary returns a live job, or nil.
-func (q Query) summary(id jobs.JobID) (*summary, error) {
-	if job := q.s.unarchived.summary(id); job != nil {
+func (q Query) summary(id jobs.JobID) (job *summary, _ error) {
+	if q.inMemory(id, func(whole *wholeJob) { job = whole.summary }) {
 		return job, nil
 	}
 	list, err := q.withArchived(nil, archive.Submitters{}, []jobs.JobID{id})
@@ -64,7 +69,7 @@ func (q Query) Over(id jobs.JobID) (cancelled, sealed bool, err error) {
 
 // Fetched reports whether the submitter of a live job has stated that it has a pack.
 func (q Query) Fetched(id jobs.JobID, pack jobs.Digest) (fetched bool, err error) {
-	if q.s.unarchived.with(id, func(job *wholeJob) { fetched = job.fetched[pack] }) {
+	if q.inMemory(id, func(job *wholeJob) { fetched = job.fetched[pack] }) {
 		return fetched, nil
 	}
 	return q.s.archive.Fetched(id, pack)
@@ -128,7 +133,7 @@ func errNoRecord(id jobs.Digest) error {
 
 // hasKey is Has for a record whose job is known. It also finds the reports of archived jobs.
 func (q Query) hasKey(k stored.Key) (has bool, err error) {
-	if q.s.unarchived.with(k.Job(), func(job *wholeJob) { _, has = job.set.index[k.ID()] }) {
+	if q.inMemory(k.Job(), func(job *wholeJob) { _, has = job.set.index[k.ID()] }) {
 		return has, nil
 	}
 	return q.s.archive.Has(k)

@@ -192,6 +192,19 @@ func TestAJobReturnsFromAWrongClockDespiteAReadError(t *testing.T) {
 	})
 }
 
+func TestAManifestRevivesNoJobAfterAWrongClock(t *testing.T) {
+	w := newWorld(t)
+	s, j := w.store(), w.job()
+	w.add(s, j.offer, j.cancel())
+	failEachRead(t, "Add", s, func() error {
+		return cmp.Or(errorOf(s.Sweep(j.manifest.Expires.Add(time.Hour))), errorOf(s.Add(t.Context(), []records.Offer{j.offer}, false)))
+	}, func() {
+		if s.IsRunnable(j.id) {
+			t.Error("the job is runnable")
+		}
+	})
+}
+
 func TestAnIntactRecordThatCannotBeDecodedIsNoDamage(t *testing.T) {
 	w := newWorld(t)
 	o, unknown := w.options(), w.signed(record.TypeManifest, []byte("another format"), w.submitter)

@@ -33,6 +33,12 @@ func (s *Store) Runnable(id jobs.JobID) error {
 	return nil
 }
 
+// IsRunnable reports whether Runnable returns nil. It never reads the file.
+func (s *Store) IsRunnable(id jobs.JobID) bool {
+	job := s.unarchived.summary(id)
+	return job != nil && !job.over() && !expired(job.Manifest, s.o.Wall())
+}
+
 // Expired reports whether an unarchived job is past its time, as the last Sweep saw it.
 func (s *Store) Expired(id jobs.JobID) bool {
 	_, expired := s.unarchived.state(id)
@@ -55,13 +61,17 @@ func (s *Store) UnarchivedOver(id jobs.JobID) (cancelled, sealed bool) {
 
 // withWholeJob calls use under the lock of the job's set. It loads an archived job.
 func (s *Store) withWholeJob(id jobs.JobID, use func(*wholeJob) error) (err error) {
-	if s.unarchived.with(id, func(job *wholeJob) { err = use(job) }) {
+	if s.Query().inMemory(id, func(job *wholeJob) { job.unused, err = false, use(job) }) {
 		return err
 	}
 	if isArchived, err := s.archive.Contains(id); !isArchived {
 		return cmp.Or(err, errNoJob(id))
 	}
-	return s.loaded.withLoaded(id, s.o.Wall(), use)
+	displaced, err := s.loaded.withLoaded(id, s.o.Wall(), use)
+	if err := s.deleteRecords(displaced); err != nil { // A full disk must not fail a read.
+		s.log.Warn("cannot delete records beyond their quota; the job's next load retries", "job", id, "err", err)
+	}
+	return err
 }
 
 // WithLedger calls f with the shard's ledger. The ledger must not leave f, and f must not block. A ledger reads reports while it is

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -119,6 +120,9 @@ func (j *wholeJob) displace(from account) (gone []stored.Key, err error) {
 // drop takes a record out of memory. A cancellation or a seal is displaced only by another one, so the job stays over.
 func (j *wholeJob) drop(k stored.Key) error {
 	a, err := j.read(k)
+	if errors.Is(err, errMissing) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -147,6 +151,8 @@ func (j *wholeJob) unlist(k stored.Key) {
 	})
 }
 
+var errMissing = errors.New("a record has disappeared")
+
 // read reads a listed record. A missing one is no evidence of damage, because it may have been displaced while the job was loaded. It
 // gives one error, and is then no longer listed, so that a sync can fetch it again.
 func (j *wholeJob) read(k stored.Key) (accepted, error) {
@@ -157,7 +163,7 @@ func (j *wholeJob) read(k stored.Key) (accepted, error) {
 		}
 		if r == nil {
 			j.forgetMissing(k)
-			return accepted{}, fmt.Errorf("record %s has disappeared", k.ID())
+			return accepted{}, fmt.Errorf("%w: %s", errMissing, k.ID())
 		}
 		return decodeEntry(tx.DB, stored.Entry{Key: k, Record: *r})
 	})

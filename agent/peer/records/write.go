@@ -17,8 +17,8 @@ import (
 const (
 	// urgentReports is how many of a shard's first reports never wait for a group commit. They are often all that a short job has.
 	urgentReports = 16
-	// jobsPerCommit bounds the jobs that one transaction archives or deletes, because it holds all their pages in memory.
-	jobsPerCommit = 25
+	// jobsPerTransaction bounds the jobs that one transaction loads, archives or deletes, because all their data is in memory together.
+	jobsPerTransaction = 25
 )
 
 // commitFunc is Update, Batch or Grouped of the file.
@@ -101,7 +101,7 @@ func (s *Store) put(tx *stored.Tx, add []accepted) (archived map[jobs.JobID]bool
 
 // deleteJobs deletes jobs that are not in memory from the file.
 func (s *Store) deleteJobs(list []jobs.JobID) error {
-	for part := range slices.Chunk(list, jobsPerCommit) {
+	for part := range slices.Chunk(list, jobsPerTransaction) {
 		if err := s.update(s.db.Update, func(tx *stored.Tx) error { return s.archive.DeleteJobs(tx, part) }); err != nil {
 			return err
 		}

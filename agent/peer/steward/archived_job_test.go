@@ -45,8 +45,8 @@ func TestAnArchivedJobIsNotLoadedUnderTheLock(t *testing.T) {
 	if len(reply.GetDrop()) != 1 || len(reply.GetLend()) > 0 || reply.GetOpen() > 0 || len(b.shards) > 0 {
 		t.Errorf("reply %v, with %d lenders", reply, len(b.shards))
 	}
-	if err := b.withLedger(shard, func(*ledger.Ledger) {}); err == nil {
-		t.Error("the ledger was loaded")
+	if err := b.withLedger(shard, func(*ledger.Ledger) {}); jobs.KindOf(err) != jobs.Unavailable {
+		t.Errorf("the ledger was not refused: %v", err)
 	}
 }
 

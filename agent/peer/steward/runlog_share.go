@@ -57,7 +57,7 @@ func (s *Steward) shareRunLog(at place, log *runLog, now time.Time) {
 func (s *Steward) adoptRunLog(shard jobs.ShardID, shared *gridv1.RunLog) {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil || shared == nil {
-		return // An error means that the job has expired or is archived.
+		return // An error means that the job is not runnable.
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -94,7 +94,7 @@ func (s *Steward) attendToSleepers(now time.Time) {
 func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) uint64 {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return 0 // The job has expired or is archived.
+		return 0 // The job is not runnable.
 	}
 	var counts ledger.Counts
 	var runaways uint64

@@ -190,12 +190,12 @@ func (s *Steward) Sweep() {
 	defer s.mu.Unlock()
 	s.retireTrials()
 	for shard := range s.shards {
-		if s.o.Store.Runnable(shard.Job) != nil {
+		if !s.o.Store.IsRunnable(shard.Job) {
 			delete(s.shards, shard)
 		}
 	}
-	maps.DeleteFunc(s.runLogs, func(shard jobs.ShardID, _ *runLog) bool { return s.o.Store.Runnable(shard.Job) != nil })
-	s.notes.dropAll(func(shard jobs.ShardID) bool { return s.o.Store.Runnable(shard.Job) != nil })
+	maps.DeleteFunc(s.runLogs, func(shard jobs.ShardID, _ *runLog) bool { return !s.o.Store.IsRunnable(shard.Job) })
+	s.notes.dropAll(func(shard jobs.ShardID) bool { return !s.o.Store.IsRunnable(shard.Job) })
 }
 
 // forget drops the leases of a shard that others steward now: should it come back, they may have lent it.

@@ -157,7 +157,7 @@ func (s *Steward) adoptLeases(shard jobs.ShardID, l *lender, leases []*gridv1.Le
 func (s *Steward) adoptNotes(shard jobs.ShardID, from jobs.AgentID, list []*gridv1.Record) {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return // The job has expired or is archived.
+		return // The job is not runnable.
 	}
 	for part := range slices.Chunk(list, MaxNotes) {
 		b := s.vet(shard, job.Manifest, from, part)

@@ -125,7 +125,7 @@ func (s *Steward) lastFailureIn(id jobs.Digest) (jobs.Failure, error) {
 // the lock.
 func (s *Steward) retireTrials() {
 	for shard, l := range s.shards {
-		if len(l.trials.streaks) > 0 && s.o.Store.Runnable(shard.Job) != nil {
+		if len(l.trials.streaks) > 0 && !s.o.Store.IsRunnable(shard.Job) {
 			s.pastTrials[shard] = l.trials
 		}
 	}

@@ -83,8 +83,7 @@ func (a *Archiver) dueJobs() (due []records.Job) {
 	retry := backoff.Doubling{First: roundEvery, Max: maxRetryAfter}
 	now, ended := time.Now(), map[jobs.JobID]attempt{}
 	for _, job := range a.o.Store.UnarchivedJobs() {
-		// Over fails only if the job has been archived meanwhile.
-		if cancelled, sealed, err := a.o.Store.Query().Over(job.ID); err != nil || !cancelled && !sealed {
+		if cancelled, sealed := a.o.Store.UnarchivedOver(job.ID); !cancelled && !sealed {
 			continue
 		}
 		next, known := a.ended[job.ID]

@@ -74,7 +74,7 @@ func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 		ended = ended || !j.collected
 	} else if !ended {
 		open, known := f.grid.Progress(j.Job)
-		over := f.grid.Store.Runnable(j.ID) != nil
+		over := !f.grid.Store.IsRunnable(j.ID)
 		j.collected = j.collected && (over || !open) // Units reopen if results are lost or their author is revoked.
 		ended = !j.collected && (over || known && !open)
 	}

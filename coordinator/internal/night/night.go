@@ -47,7 +47,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		for _, id := range s.Unseeded() {
-			if job, err := s.Node.Store.Job(id); err == nil && s.Node.Store.Runnable(id) == nil && !job.Control().Held {
+			if job, err := s.Node.Store.Job(id); err == nil && s.Node.Store.IsRunnable(id) && !job.Control().Held {
 				s.Node.WakeForJob(job)
 			}
 		}

@@ -35,7 +35,7 @@ func (l lackingCommand) record(job jobs.JobID, agent jobs.AgentID, answer gridv1
 }
 
 func (l lackingCommand) forgetEnded(store *records.Store) {
-	maps.DeleteFunc(l, func(job jobs.JobID, _ map[jobs.AgentID]bool) bool { return store.Runnable(job) != nil })
+	maps.DeleteFunc(l, func(job jobs.JobID, _ map[jobs.AgentID]bool) bool { return !store.IsRunnable(job) })
 }
 
 // countCandidates changes the counts of a job that some agents have declined for lack of its command, so that they cover exactly the

@@ -145,5 +145,5 @@ func (o *Outbox) costsDueAt(s *Shard, leaving bool) time.Time {
 }
 
 func (o *Outbox) mayReportCosts(s *Shard) bool {
-	return !s.closed && s.accountingEntries < maxAccountingEntries && o.o.Store.Runnable(s.ID.Job) == nil
+	return !s.closed && s.accountingEntries < maxAccountingEntries && o.o.Store.IsRunnable(s.ID.Job)
 }

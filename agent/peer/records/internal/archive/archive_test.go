@@ -236,3 +236,14 @@ func TestAShortRowIsDamageAndGivesNoPartialResult(t *testing.T) {
 		t.Errorf("%v, %v", ids, err)
 	}
 }
+
+func TestAChangedExpiryIsDamage(t *testing.T) {
+	f := newFixture(t)
+	k := expiryKey(began.Add(5*time.Hour).Unix(), f.archivedJob("a", 0, 5*time.Hour))
+	f.update(func(tx *stored.Tx) error {
+		return tx.Bolt.Bucket(stored.BucketIndex).Put(k, indexEntry{expires: began.Unix()}.encode())
+	})
+	if ids, err := f.ExpiringBetween(began, began.Add(time.Hour)); !errors.Is(err, dbfile.ErrDamaged) {
+		t.Errorf("%v, %v", ids, err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"iter"
@@ -98,9 +99,20 @@ func (t *tx) entries(unchecked iter.Seq2[[]byte, []byte]) iter.Seq[indexEntry] {
 	}
 }
 
-// expiringAfter iterates in the order of expiry and ID, starting after a job.
+// expiringAfter iterates in the order of expiry and ID, starting after a job. It checks both, because a scan that continues from a
+// damaged expiry might never end.
 func (t *tx) expiringAfter(expires int64, job jobs.JobID) iter.Seq[indexEntry] {
-	return t.entries(stored.Ascend(t.index, []byte{byExpiry}, append(expiryKey(expires, job), 0)))
+	start := append(expiryKey(expires, job), 0)
+	return t.entries(func(yield func(k, v []byte) bool) {
+		for k, v := range stored.Ascend(t.index, []byte{byExpiry}, start) {
+			if bytes.Compare(k, start) < 0 || len(v) < indexEntryLength || !bytes.HasPrefix(k[1:], v[32:32+8]) {
+				t.check(t.DB.MarkDamaged(errors.New("a row of the expiry index has changed")))
+			}
+			if !yield(k, v) {
+				return
+			}
+		}
+	})
 }
 
 func expiryKey(expires int64, job jobs.JobID) []byte {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -174,4 +175,31 @@ func TestAfterCommitRunsBeforeTheNextWrite(t *testing.T) {
 			t.Errorf("the order is %v", order)
 		}
 	})
+}
+
+func TestAPanicAfterACommitEndsTheProcess(t *testing.T) {
+	const variable = "DBFILE_TEST_PATH"
+	o := Options{Path: os.Getenv(variable), Buckets: [][]byte{bucket}, Log: slog.New(slog.DiscardHandler)}
+	if o.Path != "" {
+		d, err := Open(o)
+		must(t, err)
+		catchPanic(func() {
+			d.Update(func(tx *bbolt.Tx) error {
+				d.AfterCommit(func() { panic("planted") })
+				return put("committed")(tx)
+			})
+		})
+		return
+	}
+	o.Path = filepath.Join(t.TempDir(), "test.db")
+	t.Setenv(variable, o.Path)
+	if out, err := exec.Command(os.Args[0], "-test.run="+t.Name()).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("planted")) {
+		t.Errorf("the process ended with %v: %s", err, out)
+	}
+	d, err := Open(o)
+	must(t, err)
+	defer d.Close()
+	if !has(t, d, "committed") {
+		t.Error("the commit is lost")
+	}
 }

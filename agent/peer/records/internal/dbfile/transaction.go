@@ -33,21 +33,23 @@ func (d *DB) Update(change func(*bbolt.Tx) error) error {
 
 // AfterCommit registers a function that runs if the current write transaction commits, before the next one begins. State in memory
 // then changes in the same order as the file. Only the transaction's function may call AfterCommit. f may read, but not write.
+//
+// A panic in f ends the process, because only a restart can bring its memory up to date with the file.
 func (d *DB) AfterCommit(f func()) { d.afterCommit = append(d.afterCommit, f) }
 
 // write is Update for a caller that holds the writer's token.
 func (d *DB) write(change func(*bbolt.Tx) error) error {
 	defer func() { d.afterCommit = nil }()
-	err := d.transact(d.bolt.Update, change)
-	if err != nil {
+	if err := d.transact(d.bolt.Update, change); err != nil {
 		return err
 	}
 	for _, f := range d.afterCommit {
-		if p := catchPanic(f); p != nil { // The other writers of a batch still need their functions to run.
-			err = d.reportBug(p)
+		if p := catchPanic(f); p != nil {
+			go panic(fmt.Sprintf("%v\n%s", d.reportBug(p), p.stack)) // A server would recover a panic in the caller's goroutine.
+			select {}
 		}
 	}
-	return err
+	return nil
 }
 
 // boltTransaction is bbolt's View or Update.
@@ -120,7 +122,7 @@ func catchPanic(f func()) (p *caughtPanic) {
 }
 
 func (d *DB) reportBug(p *caughtPanic) error {
-	d.o.Log.Error("a transaction panicked; the file stays in use", "file", d.o.Path, "panic", p.value, "stack", p.stack)
+	d.o.Log.Error("a transaction panicked; the file is not set aside", "file", d.o.Path, "panic", p.value, "stack", p.stack)
 	return jobs.WithHint(jobs.Errorf(jobs.Internal, "panic in a transaction on %s: %v", filepath.Base(d.o.Path), p.value),
 		"this is a bug in idlegrid; please report it with the stack from the log")
 }
