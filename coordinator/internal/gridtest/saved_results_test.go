@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -158,6 +159,20 @@ func TestFolderOutlastsStewardsThatLostState(t *testing.T) {
 		if report, err := j.deliver(deliver.Options{Wait: true, Seal: deliver.SealNow}); err != nil || !report.Complete() || len(j.notices) > 0 {
 			t.Errorf("after the units have run again: %v, %q", err, j.notices)
 		}
+	})
+}
+
+func TestAScriptWaitsUntilTheGridConfirmsItsFolder(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "")
+		asSubmitter(g, j.Job, func(c *gridclient.Client, job records.Job) error {
+			sink := &collect.Folder{Dir: filepath.Join(j.home, "results"), Label: whole(c, job).Label()}
+			result, err := collect.Run(g.T.Context(), whole(c, job), sink, collect.Options{Until: collect.Delivered})
+			if result.State != gridclient.StateDone || result.Unconfirmed > 0 {
+				t.Errorf("the wait ended with %+v", result)
+			}
+			return errors.Join(err, sink.Close())
+		})
 	})
 }
 

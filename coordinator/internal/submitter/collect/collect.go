@@ -182,7 +182,8 @@ func (c *collector) isFinal(now progress, held bool, left remainder) bool {
 	case now.ended:
 		return true
 	case c.options.Until == Delivered:
-		return left.unreachable == nil && (left.open == 0 || now.over && held)
+		rerunning := left.unconfirmed > 0 && !now.over // The job could not be verified or sealed yet.
+		return left.unreachable == nil && (left.open == 0 && !rerunning || now.over && held)
 	}
 	// The stewards' counts may be older than the round, in which a lost result has reopened its unit.
 	recomputing := left.lost > 0 && (c.lostSince.IsZero() || time.Since(c.lostSince) < reopenTimeout)
