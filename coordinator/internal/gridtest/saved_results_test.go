@@ -162,6 +162,18 @@ func TestFolderOutlastsStewardsThatLostState(t *testing.T) {
 	})
 }
 
+func TestASealedFolderIsUsedWhileAllAgentsAreOff(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, record.TypeSeal)
+		before := j.files()
+		g.Agents[0].Stop()
+		time.Sleep(2 * time.Minute)
+		if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() || !maps.Equal(before, j.files()) {
+			t.Errorf("%v, %q", err, j.notices)
+		}
+	})
+}
+
 func TestAScriptWaitsUntilTheGridConfirmsItsFolder(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		j := newSavedJob(g, "")

@@ -57,7 +57,8 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 }
 
 func (g *Client) pullReports(ctx context.Context, shard jobs.ShardID) error {
-	if cancelled, sealed := g.Store.UnarchivedOver(shard.Job); cancelled || sealed {
+	cancelled, sealed := g.Store.UnarchivedOver(shard.Job)
+	if cancelled || sealed {
 		if keepers := g.ShardSummary(ctx, shard).GetKeepers(); len(keepers) > 0 {
 			return g.pullArchived(ctx, shard, keepers)
 		}
@@ -73,6 +74,9 @@ func (g *Client) pullReports(ctx context.Context, shard jobs.ShardID) error {
 		}
 	}
 	if err := g.pullFromFirst(ctx, stewards, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
+		if sealed && jobs.KindOf(err) == jobs.Unavailable {
+			return ErrKeepersOff
+		}
 		return fmt.Errorf("no steward of %s answers: %w", shard, err)
 	}
 	return context.Cause(ctx)

@@ -19,9 +19,9 @@ func (f *fetcher) keepSaved(ctx context.Context, i int) error {
 	if f.to.Fallback == nil {
 		return nil
 	}
-	saved, ok := f.to.Fallback.SavedResult(number)
-	if !ok || f.isOverruled(u, saved.Agent) {
-		return nil
+	saved, err := f.to.Fallback.SavedResult(number)
+	if saved == nil || f.isOverruled(u, saved.Agent) {
+		return err
 	}
 	// No report of another run may lead to a download, a ruling or a release.
 	*u = Unit{Unit: ledger.Unit{Status: ledger.Accepted}, Place: u.Place, Unconfirmed: true}
@@ -53,8 +53,6 @@ func (f *fetcher) isOverruled(u *Unit, author jobs.AgentID) bool {
 	switch {
 	case u.Ruled, u.Status == ledger.Conflict:
 		return true
-	case f.sealed && u.Status != ledger.Accepted: // A revocation does not reopen a sealed job.
-		return false
 	case u.Run.Manifest.Quorum > 1: // The folder does not name the other voters.
 		return len(f.voided) > 0
 	}

@@ -20,7 +20,7 @@ func TestOnlyEvidenceOverrulesASavedResult(t *testing.T) {
 		"the retry is lost":           {status: ledger.Failed},
 		"a vote is lost":              {status: ledger.Open, quorum: true},
 		"another agent is revoked":    {status: ledger.Open, voided: other},
-		"revoked after the seal":      {status: ledger.Open, voided: author, sealed: true},
+		"revoked after the seal":      {status: ledger.Open, voided: author, sealed: true, want: true},
 		"revoked":                     {status: ledger.Open, voided: author, want: true},
 		"revoked and cancelled":       {status: ledger.Dead, voided: author, want: true},
 		"revoked, recomputed, sealed": {status: ledger.Accepted, voided: author, sealed: true, want: true},

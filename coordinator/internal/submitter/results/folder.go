@@ -81,9 +81,10 @@ type Folder struct {
 	parameters Parameters // nil: none
 	rows       *Rows
 
-	mu       sync.Mutex // guards everything below
-	combined bool       // whether there may be a combined/
-	mayHave  []bool     // by unit: whether there may be a folder with a success
+	mu       sync.Mutex    // guards everything below
+	combined bool          // whether there may be a combined/
+	mayHave  []bool        // by unit: whether there may be a folder with a success
+	listed   []jobs.Digest // see listedDigests
 }
 
 // Open opens or makes the results folder of a job, for one program at a time. A folder with the results of another job, or of

@@ -79,7 +79,40 @@ func (f *Folder) SetRows(rows *Rows) { f.rows = rows }
 
 // Save writes units.json. Call it before Combine, and however the work ended.
 func (f *Folder) Save() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.listed = nil
 	return durable.WriteStream(f.root, indexFile, filePerm&^0o022, func(w io.Writer) error { return writeIndex(w, f.rows, f.parameters) })
+}
+
+// indexEntry is a row as it is read from units.json.
+type indexEntry struct {
+	Unit           uint64
+	Status, Digest string
+	Parameters     orderedObject
+}
+
+// eachIndexEntry visits the rows of units.json, without holding them all in memory.
+func (f *Folder) eachIndexEntry(visit func(indexEntry) error) error {
+	file, err := f.root.Open(indexFile)
+	if err != nil {
+		return err
+	}
+	defer file.Close() // It was only read.
+	d := json.NewDecoder(bufio.NewReader(file))
+	for _, err = d.Token(); err == nil && d.More(); {
+		var e indexEntry
+		if err = d.Decode(&e); err != nil {
+			break
+		}
+		if err := visit(e); err != nil {
+			return err
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", indexFile, err)
+	}
+	return nil
 }
 
 // writeIndex writes the content of units.json.

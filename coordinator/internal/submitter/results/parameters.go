@@ -1,7 +1,6 @@
 package results
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -93,23 +92,13 @@ func (p *savedParameters) Values(unit uint64) []string {
 
 // SavedParameters reads the parameters that an earlier Save wrote, for use when the grid no longer has the job's files.
 func (f *Folder) SavedParameters() (Parameters, error) {
-	file, err := f.root.Open(indexFile)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close() // It is only read.
 	incomplete := jobs.Errorf(jobs.Corrupt, "%s does not list the parameters of every unit", indexFile)
 	p, indexOf, units := &savedParameters{}, map[string]uint32{}, uint64(0)
-	d := json.NewDecoder(bufio.NewReader(file))
-	for _, err = d.Token(); err == nil && d.More(); units++ {
-		var row struct{ Parameters orderedObject }
-		if err = d.Decode(&row); err != nil {
-			break
-		}
-		if units == 0 {
+	err := f.eachIndexEntry(func(row indexEntry) error {
+		if units++; units == 1 {
 			p.columns = row.Parameters.keys
 		} else if !slices.Equal(row.Parameters.keys, p.columns) {
-			return nil, incomplete
+			return incomplete
 		}
 		for _, value := range row.Parameters.values {
 			if _, known := indexOf[value]; !known {
@@ -117,9 +106,10 @@ func (f *Folder) SavedParameters() (Parameters, error) {
 			}
 			p.cells = append(p.cells, indexOf[value])
 		}
-	}
+		return nil
+	})
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", indexFile, err)
+		return nil, err
 	}
 	if units != f.job.Units {
 		return nil, incomplete

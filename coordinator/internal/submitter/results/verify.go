@@ -36,25 +36,6 @@ func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool
 	return r.Stream, r.Digest, ok
 }
 
-// SavedResult is ReadUnit with the result's agent. It does not touch the disk for a unit that has had no folder since Open, so it
-// can be called for every open unit of a large job.
-func (f *Folder) SavedResult(unit uint64) (*Result, bool) {
-	f.mu.Lock()
-	mayHave := f.mayHave[unit]
-	f.mu.Unlock()
-	if !mayHave {
-		return nil, false
-	}
-	r, ok := f.readResult(unit)
-	return &r, ok
-}
-
-func (f *Folder) setMayHave(unit uint64, mayHave bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.mayHave[unit] = mayHave
-}
-
 func (f *Folder) readResult(unit uint64) (Result, bool) {
 	o, meta, ok := f.read(unitFolder(unit))
 	if !ok || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
