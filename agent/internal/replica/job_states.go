@@ -25,7 +25,6 @@ func (s *storedStates) Over(id jobs.JobID) (cancelled, sealed bool) {
 	cancelled, sealed, err := s.Query().Over(id)
 	if err != nil {
 		s.logError(id, err)
-		return false, false
 	}
 	return cancelled, sealed
 }
@@ -35,7 +34,6 @@ func (s *storedStates) Fetched(id jobs.JobID, pack jobs.Digest) bool {
 	fetched, err := s.Query().Fetched(id, pack)
 	if err != nil {
 		s.logError(id, err)
-		return false
 	}
 	return fetched
 }

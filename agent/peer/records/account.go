@@ -113,7 +113,7 @@ func (a accepted) release() (displaced []stored.Key, err error) {
 	return displaced, err
 }
 
-// tooMuch refuses a record for good: an account gets no emptier while its job lives.
+// tooMuch refuses a record permanently: an account gets no emptier while its job lives.
 func tooMuch(a accepted) error {
 	return jobs.Errorf(jobs.Denied, "%s says more of %s than its limit of %d units", a.account.author.Short(), a.key.Shard(), a.limit)
 }

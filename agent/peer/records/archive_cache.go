@@ -14,7 +14,7 @@ const maxLoadedArchived = 256
 // archiveCache is the archived jobs whose ledgers or quotas are in use. Any of them can be unloaded at any time.
 type archiveCache struct{ *jobSet }
 
-// withCached is jobSet.with, but does not wait for the lock. The caller can read the file sooner than a load may end.
+// withCached is jobSet.with, but does not wait for the lock. Reading the file is faster than waiting for another job to load.
 func (c *archiveCache) withCached(id jobs.JobID, use func(*wholeJob)) bool {
 	if !c.mu.TryLock() {
 		return false

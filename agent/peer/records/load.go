@@ -133,7 +133,7 @@ type repairs struct {
 }
 
 // load reads jobs from the file, in place of their copies in memory. If they cannot be read, they stay as they were.
-func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (todo repairs, err error) {
+func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (pending repairs, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	list, err := readJobs(u.db, ids...)
@@ -141,35 +141,33 @@ func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (todo repairs, er
 		switch {
 		case job.isArchived: // since the caller chose it
 		case job.manifest == nil:
-			todo.orphans = append(todo.orphans, job.id)
+			pending.orphans = append(pending.orphans, job.id)
 		case pastTime(job.manifest, now):
 			u.expireLocked(job.id, job.manifest, now)
 		default:
 			delete(u.expired, job.id)
 			displaced, installErr := u.installLocked(job)
-			todo.displaced, todo.unverified = append(todo.displaced, displaced...), append(todo.unverified, job.unverified...)
+			pending.displaced, pending.unverified = append(pending.displaced, displaced...), append(pending.unverified, job.unverified...)
 			err = cmp.Or(err, installErr)
 		}
 	}
-	return todo, err
+	return pending, err
 }
 
 // load brings unarchived jobs from the file into memory, and repairs their records. OnChange is not called.
-func (s *Store) load(ids []jobs.JobID, now time.Time) error {
+func (s *Store) load(ids []jobs.JobID, now time.Time) (err error) {
 	for part := range slices.Chunk(ids, jobsPerTransaction) {
-		todo, err := s.unarchived.load(part, now)
-		if err := cmp.Or(err, s.repair(todo)); err != nil {
-			return err
-		}
+		pending, loadErr := s.unarchived.load(part, now)
+		err = cmp.Or(err, loadErr, s.repair(pending)) // A full disk must not keep the other jobs out of memory.
 	}
-	return nil
+	return err
 }
 
 // repair verifies each record whose type has become known, and stores it a second time under its kind. It deletes the other leftovers.
-func (s *Store) repair(todo repairs) error {
-	add, _, refused, err := s.admit(todo.unverified)
+func (s *Store) repair(pending repairs) error {
+	add, _, refused, err := s.admit(pending.unverified)
 	for _, r := range refused {
 		s.log.Info("a record that was kept before its type was known does not count", "id", r.ID, "err", r.Reason)
 	}
-	return errors.Join(err, s.deleteJobs(todo.orphans), s.deleteRecords(todo.displaced), s.write(context.Background(), add))
+	return errors.Join(err, s.deleteJobs(pending.orphans), s.deleteRecords(pending.displaced), s.write(context.Background(), add))
 }

@@ -22,7 +22,7 @@ type wholeJob struct {
 	quotas  quotas
 
 	endedAt time.Time // when this process learned that the job is over
-	freed   bool      // Sweep has said that its blobs may go
+	freed   bool      // Sweep has released its blobs
 	unused  bool      // archived, and not needed since the last Trim
 }
 
