@@ -206,16 +206,18 @@ func TestResultDeletedAfterSubmission(t *testing.T) {
 	must(t, os.Remove(p.resultPath(j, 0)))
 
 	discard := func(uint64, *results.Result) error { return nil }
+	hasOther := func(uint64) (jobs.Digest, bool) { return jobs.Digest{9}, true }
 	for name, c := range map[string]struct {
-		to   Destination
-		gone bool
+		to             Destination
+		accepted, gone bool
 	}{
-		"nowhere else":       {Destination{Put: discard}, true},
-		"in the destination": {Destination{Has: folder.Verified}, false},
-		"in the fallback":    {Destination{Put: discard, Fallback: folder}, false},
-		"another result":     {Destination{Has: func(uint64) (jobs.Digest, bool) { return jobs.Digest{9}, true }}, true},
+		"nowhere else":       {to: Destination{Put: discard}, gone: true},
+		"in the destination": {to: Destination{Has: folder.Verified}, accepted: true},
+		"in the fallback":    {to: Destination{Put: discard, Fallback: folder}, accepted: true},
+		"another result":     {to: Destination{Put: discard, Has: hasOther}, gone: true},
+		"no delivery":        {to: Destination{Has: hasOther, Fallback: folder}},
 	} {
-		if row, err := j.Restore(0, c.to); err != nil || row.Unavailable() != c.gone {
+		if row, err := j.Restore(0, c.to); err != nil || (row.Status == ledger.Accepted) != c.accepted || row.Unavailable() != c.gone {
 			t.Errorf("%s: %+v, %v", name, row, err)
 		}
 	}
