@@ -212,3 +212,20 @@ func TestSavedResultsOfARevokedAgentDoNotCount(t *testing.T) {
 		}
 	})
 }
+
+func TestARevocationCountsWhileAllAgentsAreOff(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j, id := newSavedJob(g, record.TypeSeal), g.Agents[0].Node().ID()
+		g.Agents[0].Stop()
+		revoke(g, &gridv1.RevokeRequest{Key: id.String()})
+		time.Sleep(2 * time.Minute)
+		before := j.files()
+		_, err := j.deliver(deliver.Options{})
+		if !errors.Is(err, gridclient.ErrKeepersOff) || !maps.Equal(before, j.files()) {
+			t.Fatalf("%v, %q", err, j.notices)
+		}
+		if hint := jobs.HintOf(err); !strings.Contains(err.Error(), "revoked") || strings.Contains(hint, "folder") {
+			t.Errorf("%v; hint: %s", err, hint)
+		}
+	})
+}

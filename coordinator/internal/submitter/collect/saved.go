@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -13,12 +15,10 @@ import (
 )
 
 // FromFolder is Run for a sealed job whose reports are out of reach. It takes all units from the job's results folder, which may be
-// the sink's own. If that lacks a unit, it returns gridclient.ErrKeepersOff and leaves the sink alone.
+// the sink's own. If that lacks a unit, or has one from a revoked PC, it returns gridclient.ErrKeepersOff and leaves the sink alone.
 func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink) (Result, error) {
-	for unit := range j.Units() {
-		if _, ok := saved.Verified(unit); !ok || ctx.Err() != nil {
-			return Result{}, cmp.Or(context.Cause(ctx), gridclient.ErrKeepersOff)
-		}
+	if err := checkComplete(ctx, j, saved); err != nil {
+		return Result{}, err
 	}
 	r := Round{Rows: results.NewRows(j.Units()), Last: true}
 	r.Parameters, r.ParametersErr = j.Parameters(ctx)
@@ -30,6 +30,26 @@ func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sin
 		return result, err
 	}
 	return result, errors.Join(err, sink.End(r))
+}
+
+// checkComplete names the first unit that the folder cannot supply.
+func checkComplete(ctx context.Context, j *job.Job, saved *results.Folder) error {
+	refuse := func(unit uint64, reason string) error {
+		return jobs.WithHint(fmt.Errorf("%w; in the results folder, unit %d %s", gridclient.ErrKeepersOff, unit, reason),
+			"try again when those PCs are on, or submit the job again")
+	}
+	voided := j.Client().Voided()
+	for unit := range j.Units() {
+		switch r, err := saved.SavedResult(unit); {
+		case err != nil, ctx.Err() != nil:
+			return cmp.Or(context.Cause(ctx), err)
+		case r == nil:
+			return refuse(unit, "has no intact result that units.json lists as accepted")
+		case slices.Contains(voided, r.Agent):
+			return refuse(unit, "comes from a PC that was revoked")
+		}
+	}
+	return nil
 }
 
 func copyUnits(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink, r Round) (Result, error) {
