@@ -44,6 +44,10 @@ func (s *scheduling) Obstacles(ctx context.Context, req *gridv1.WaitingRequest) 
 
 func (a *Agent) mainObstacle(id jobs.JobID, o worker.Obstacles) gridv1.Obstacle {
 	job, unknown := a.node.Store.Job(id)
+	if errors.Is(unknown, records.ErrRead) {
+		a.log.Warn("cannot read a job to find its obstacle", "job", id, "err", unknown)
+		return gridv1.Obstacle_OBSTACLE_FAULT
+	}
 	if unknown == nil {
 		if refusal := a.refusalOf(job.Manifest); refusal != gridv1.Obstacle_OBSTACLE_NONE {
 			return refusal

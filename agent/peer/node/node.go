@@ -236,7 +236,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.Blobs.Disk, n.Blobs.Throttle = n.disk, &n.Throttle
-	n.Blobs.Shares = blobs.Shares{Self: id.ID(), Submitter: n.submitter}
+	n.Blobs.Shares = blobs.Shares{Self: id.ID(), Submitter: n.Store.ProvenSubmitter}
 	if err := n.forgetOrphans(); err != nil {
 		return err
 	}
@@ -247,15 +247,6 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	n.openReplicas()
 	return n.listen(ctx, id)
-}
-
-// submitter returns whose a job is.
-func (n *Node) submitter(id jobs.JobID) (jobs.KeyID, bool) {
-	job, err := n.Store.Job(id)
-	if err != nil {
-		return jobs.KeyID{}, false
-	}
-	return job.Manifest.Submitter, true
 }
 
 // forgetOrphans removes the blobs of orphans. A read error does not fail the start, because a node heals damaged records once it runs.

@@ -158,3 +158,6 @@ const ArchivePage = archive.PageLength
 
 // MaxLoadedArchived bounds the archived jobs in memory.
 const MaxLoadedArchived = maxLoadedArchived
+
+// JobsPerTransaction is how many jobs are loaded together.
+const JobsPerTransaction = jobsPerTransaction

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -213,5 +214,41 @@ func TestAnIntactRecordThatCannotBeDecodedIsNoDamage(t *testing.T) {
 	w.must(s.Close())
 	if _, err := records.Open(o); errors.Is(err, records.ErrDamaged) || !strings.Contains(jobs.HintOf(err), "release") {
 		t.Errorf("opened with %v", err)
+	}
+}
+
+func TestAFailedBatchKeepsNoOtherJobsOutOfMemory(t *testing.T) {
+	w := newWorld(t)
+	s, last := w.store(), w.job()
+	for range 2 * records.JobsPerTransaction {
+		last = w.job()
+		w.add(s, last.offer)
+	}
+	expiry := last.manifest.Expires.Add(time.Hour)
+	w.must(errorOf(s.Sweep(expiry)))
+	failEachRead(t, "Sweep", s, func() error { return errorOf(s.Sweep(time.Now())) }, func() {
+		if n := len(s.RunnableJobs()); n < records.JobsPerTransaction {
+			t.Errorf("only %d jobs are back", n)
+		}
+		w.must(errorOf(s.Sweep(expiry)))
+	})
+}
+
+func TestAnUnreadableJobHasNoProvenSubmitter(t *testing.T) {
+	var log strings.Builder
+	w := newWorld(t)
+	o, j := w.options(), w.job()
+	o.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	s := w.open(o)
+	if _, ok := s.ProvenSubmitter(j.id); ok || log.Len() > 0 {
+		t.Errorf("a missing job: %t, %q", ok, log.String())
+	}
+	w.add(s, j.archived()...)
+	if who, ok := s.ProvenSubmitter(j.id); !ok || who != w.submitter.ID() {
+		t.Errorf("an archived job: %s, %t", who, ok)
+	}
+	s.BeforeRead(func() error { return errInjected })
+	if _, ok := s.ProvenSubmitter(j.id); ok || !strings.Contains(log.String(), errInjected.Error()) {
+		t.Errorf("after a read error: %t, %q", ok, log.String())
 	}
 }

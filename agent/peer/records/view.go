@@ -19,6 +19,19 @@ func (s *Store) Job(id jobs.JobID) (Job, error) {
 	return job.Job, nil
 }
 
+// ProvenSubmitter returns the submitter of a live job, for policies that cannot return an error. It logs a read error, so false does
+// not mean that the job is missing.
+func (s *Store) ProvenSubmitter(id jobs.JobID) (jobs.KeyID, bool) {
+	job, err := s.Job(id)
+	if err == nil {
+		return job.Manifest.Submitter, true
+	}
+	if jobs.KindOf(err) != jobs.NotFound {
+		s.log.Warn("cannot read the submitter of a job", "job", id, "err", err)
+	}
+	return jobs.KeyID{}, false
+}
+
 // Runnable returns nil if units of a job may start: it is live here, and neither cancelled nor sealed. Such a job is in memory, so
 // even an ErrRead means that it is not runnable.
 func (s *Store) Runnable(id jobs.JobID) error {

@@ -24,6 +24,9 @@ const reverifyAfter = 24 * time.Hour
 func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID, list []jobs.Blob, trustedFor time.Duration) {
 	own := func(job jobs.JobID) bool {
 		m, err := s.manifestOf(job)
+		if err != nil && jobs.KindOf(err) != jobs.NotFound {
+			s.log.Warn("cannot read an earlier job; its files are uploaded again", "job", job, "err", err)
+		}
 		return err == nil && m.Submitter == submitter
 	}
 	var group errgroup.Group
