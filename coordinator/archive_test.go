@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,4 +57,30 @@ func TestReadErrorsReachTheCaller(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestCachedArchivedJobsAreListedUntilTheyExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := jobtest.NewPool(t, 0)
+		archived := pool.Admit("archived", nil)
+		pool.Archive(archived.ID, &gridv1.ShardTally{})
+		time.Sleep(time.Minute)
+		running := pool.Admit("running", nil)
+		c := &Coordinator{node: &node.Node{Store: pool.Store}}
+		c.archivedRuns.runs = map[jobs.JobID]archivedRun{archived.ID: {job: archived}}
+		expect := func(wantCached bool, want ...records.Job) {
+			t.Helper()
+			got, err := c.listedJobs()
+			_, cached := c.archivedRuns.row(archived.ID)
+			if err != nil || cached != wantCached || !slices.EqualFunc(got, want, func(a, b records.Job) bool { return a.ID == b.ID }) {
+				t.Errorf("listed %v, %v; cached is %t", got, err, cached)
+			}
+		}
+		expect(true, archived, running)
+		time.Sleep(time.Until(archived.Manifest.Expires.Add(time.Second)))
+		expect(false, running)
+		if err := c.accountTally(archived.ID); err != nil {
+			t.Errorf("an expired job fails the accounts: %v", err)
+		}
+	})
 }
