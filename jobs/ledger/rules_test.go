@@ -304,6 +304,13 @@ func TestRulingsSettle(t *testing.T) {
 	}
 }
 
+func TestTheRuledOutcomeNeedsNoReport(t *testing.T) {
+	l := told(t, terms(1, 0), []said{rule(2, "y"), rule(1, "x")})
+	if ruled, other := l.RuledOutcome(u0), l.RuledOutcome(u0+1); ruled != outcome("y") || !other.IsZero() {
+		t.Errorf("got %s and %s", ruled, other)
+	}
+}
+
 func TestRulingSettlesAConflict(t *testing.T) {
 	all := []said{}
 	for i, what := range []string{"x", "x", "y", "y"} {

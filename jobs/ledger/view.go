@@ -62,6 +62,9 @@ func (l *Ledger) whole(now time.Time) Status {
 	return 0
 }
 
+// RuledOutcome returns the outcome that a ruling names for a unit, even if no report has it. It is zero without a ruling.
+func (l *Ledger) RuledOutcome(unit uint64) jobs.Digest { return l.rulings[unit].outcome }
+
 // Unit returns what is known of a unit; of one that the shard does not have, the zero Unit.
 func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 	i, ok := l.terms.index(unit)

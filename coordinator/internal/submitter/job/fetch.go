@@ -55,8 +55,9 @@ type fetcher struct {
 	rows  []results.Row
 	tried map[int][]ledger.ReportRef // the reports whose pack did not supply a unit
 
-	sealed bool         // the job
-	voided []jobs.KeyID // see gridclient.Client.Voided
+	sealed  bool         // the job
+	voided  []jobs.KeyID // see gridclient.Client.Voided
+	rulings Rulings
 
 	space, deliveries *semaphore.Weighted
 
@@ -73,7 +74,7 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 	f := &fetcher{
 		Window: w, job: j, to: to, rows: make([]results.Row, len(w.Units)), tried: map[int][]ledger.ReportRef{}, lineages: lineages{},
 		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
-		sealed: j.Ended() == gridclient.StateSealed, voided: j.client.Voided(),
+		sealed: j.Ended() == gridclient.StateSealed, voided: j.client.Voided(), rulings: j.Rulings(),
 	}
 	var wanted []int
 	var err error

@@ -4,13 +4,15 @@ import (
 	"context"
 	"slices"
 
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
 
 // sealedReason is the reason in the row of a sealed job's unit that has neither a report nor a saved result.
-const sealedReason = "it was finished, but the PCs that are in reach have no valid report of it"
+const sealedReason = "it was finished, but its report is lost, out of reach or from a revoked PC"
 
 // keepSaved accepts the intact result in Receiver.Fallback for a unit whose accepted result the grid does not supply. This is the
 // rule that keeps a results folder from getting worse when the grid has lost reports or packs.
@@ -20,7 +22,10 @@ func (f *fetcher) keepSaved(ctx context.Context, i int) error {
 		return nil
 	}
 	saved, err := f.to.Fallback.SavedResult(number)
-	if saved == nil || f.isOverruled(u, saved.Agent) {
+	if saved == nil || f.isDistrusted(u, saved.Agent) {
+		return err
+	}
+	if overruled, err := f.rulings.Reject(number, saved.Digest); overruled || err != nil {
 		return err
 	}
 	// No report of another run may lead to a download, a ruling or a release.
@@ -48,10 +53,43 @@ func (f *fetcher) keepSavedIfUnfetched(ctx context.Context) error {
 	return nil
 }
 
-// isOverruled reports whether the grid has evidence against a saved result, as opposed to no record of it.
-func (f *fetcher) isOverruled(u *Unit, author jobs.AgentID) bool {
+// Rulings looks up the rulings of a job and of its retries.
+type Rulings struct {
+	job  *Job
+	runs []records.Job
+}
+
+// Rulings returns those of the runs that are known now.
+func (j *Job) Rulings() Rulings { return Rulings{j, j.Runs()} }
+
+// Reject reports whether a ruling names another outcome of a unit than the saved one. It needs no reports. As in Window, an
+// earlier run has precedence over its retries.
+func (r Rulings) Reject(number uint64, saved jobs.Digest) (bool, error) {
+	j := r.job
+	for i, run := range r.runs {
+		index, end := j.submittedRange(number, number+1)
+		if i > 0 {
+			index, end = indexRange(run.Manifest.Rerun.Units, index, end)
+		}
+		if index == end {
+			continue
+		}
+		var ruled jobs.Digest
+		if err := j.client.Store.WithLedger(gridclient.ShardOf(run, index), func(l *ledger.Ledger) { ruled = l.RuledOutcome(index) }); err != nil {
+			return false, err
+		}
+		if !ruled.IsZero() {
+			key, err := j.client.KeyOf(j.original)
+			return err == nil && ruled != key.ReportedDigest(jobs.UnitID{Job: run.ID, Unit: index}, saved), err
+		}
+	}
+	return false, nil
+}
+
+// isDistrusted reports whether a conflict or a revocation is evidence against a saved result.
+func (f *fetcher) isDistrusted(u *Unit, author jobs.AgentID) bool {
 	switch {
-	case u.Ruled, u.Status == ledger.Conflict:
+	case u.Status == ledger.Conflict:
 		return true
 	case u.Run.Manifest.Quorum > 1: // The folder does not name the other voters.
 		return len(f.voided) > 0
