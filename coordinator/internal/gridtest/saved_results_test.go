@@ -174,7 +174,7 @@ func TestASealedFolderIsUsedWhileAllAgentsAreOff(t *testing.T) {
 	})
 }
 
-func TestAScriptWaitsUntilTheGridConfirmsItsFolder(t *testing.T) {
+func TestFollowingWaitsUntilTheGridConfirmsTheFolder(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		j := newSavedJob(g, "")
 		asSubmitter(g, j.Job, func(c *gridclient.Client, job records.Job) error {
@@ -226,6 +226,27 @@ func TestARevocationCountsWhileAllAgentsAreOff(t *testing.T) {
 		}
 		if hint := jobs.HintOf(err); !strings.Contains(err.Error(), "revoked") || strings.Contains(hint, "folder") {
 			t.Errorf("%v; hint: %s", err, hint)
+		}
+	})
+}
+
+func TestAnUnreadableFileLeavesACompleteFolderAlone(t *testing.T) {
+	if os.Geteuid() <= 0 {
+		t.Skip("file modes do not stop root or Windows from reading")
+	}
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, record.TypeSeal)
+		for _, name := range []string{"units.json", "units/000002/stdout", "units/000002/meta.json", "units/000002"} {
+			path := filepath.Join(j.home, "results", name)
+			setUpErr := os.Chmod(path, 0)
+			_, err := j.deliver(deliver.Options{})
+			if err := errors.Join(setUpErr, os.Chmod(path, 0o700)); err != nil {
+				g.T.Fatal(err)
+			}
+			if !errors.Is(err, fs.ErrPermission) {
+				t.Errorf("%s: %v", name, err)
+			}
+			j.expectUnchanged(deliver.Options{})
 		}
 	})
 }

@@ -100,8 +100,12 @@ func (f *Folder) Fallback() *results.Folder { return f.open }
 
 // End implements Sink. It saves units.json.
 func (f *Folder) End(r Round) error {
-	if r.Last {
-		return f.open.Save()
+	save := f.open.Save
+	if r.Failed {
+		save = f.open.SaveUnfinished
 	}
-	return errors.Join(f.open.Save(), f.Close())
+	if r.Last {
+		return save()
+	}
+	return errors.Join(save(), f.Close())
 }

@@ -59,7 +59,7 @@ func (c *collector) round(ctx context.Context, o roundOptions) (left remainder, 
 	} else if p.left.unreachable == nil {
 		c.outputMissed = time.Time{}
 	}
-	p.left.delivered = p.delivered.Load()
+	p.left.delivered, r.Failed = p.delivered.Load(), err != nil
 	return p.left, errors.Join(err, c.sink.End(r))
 }
 

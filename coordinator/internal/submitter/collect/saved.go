@@ -15,7 +15,7 @@ import (
 )
 
 // FromFolder is Run for a sealed job whose reports are out of reach. It takes all units from the job's results folder, which may be
-// the sink's own. If that lacks a unit, or has one from a revoked PC, it returns gridclient.ErrKeepersOff and leaves the sink alone.
+// the sink's own. If that lacks a valid result of a unit, it returns gridclient.ErrKeepersOff and leaves the sink alone.
 func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink) (Result, error) {
 	if err := checkComplete(ctx, j, saved); err != nil {
 		return Result{}, err
@@ -26,9 +26,7 @@ func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sin
 		return Result{}, err
 	}
 	result, err := copyUnits(ctx, j, saved, sink, r)
-	if _, isOwn := sink.(*Folder); isOwn && err != nil { // End would save an index without the remaining units.
-		return result, err
-	}
+	r.Failed = err != nil
 	return result, errors.Join(err, sink.End(r))
 }
 
@@ -38,15 +36,19 @@ func checkComplete(ctx context.Context, j *job.Job, saved *results.Folder) error
 		return jobs.WithHint(fmt.Errorf("%w; in the results folder, unit %d %s", gridclient.ErrKeepersOff, unit, reason),
 			"try again when those PCs are on, or submit the job again")
 	}
-	voided := j.Client().Voided()
+	voided, rulings := j.Client().Voided(), j.Rulings()
 	for unit := range j.Units() {
-		switch r, err := saved.SavedResult(unit); {
+		r, err := saved.SavedResult(unit)
+		switch {
 		case err != nil, ctx.Err() != nil:
 			return cmp.Or(context.Cause(ctx), err)
 		case r == nil:
 			return refuse(unit, "has no intact result that units.json lists as accepted")
 		case slices.Contains(voided, r.Agent):
 			return refuse(unit, "comes from a PC that was revoked")
+		}
+		if overruled, err := rulings.Reject(unit, r.Digest); err != nil || overruled {
+			return cmp.Or(err, refuse(unit, "differs from the result that another download made final"))
 		}
 	}
 	return nil

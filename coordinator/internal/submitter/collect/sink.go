@@ -32,6 +32,8 @@ type Round struct {
 	ParametersErr error
 	// Last is set if no more units will run, as far as is known.
 	Last bool
+	// Failed is set for Sink.End if the round was interrupted or had an error. Rows may then lack units that the sink has.
+	Failed bool
 }
 
 // parametersOr returns the round's parameters or else those that an earlier download has saved in a folder, which may be nil.

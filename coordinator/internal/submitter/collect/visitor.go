@@ -78,6 +78,7 @@ func (v *Visitor) store(unit uint64, r *results.Result) error {
 		return nil
 	}
 	if digest, ok := v.Folder.Verified(unit); ok && digest == r.Digest {
+		v.Folder.Note(results.Row{Unit: unit, Status: r.Status, Digest: digest})
 		return nil
 	}
 	if r.Stream == nil { // A failure without its output must not replace the output that an earlier download has saved.

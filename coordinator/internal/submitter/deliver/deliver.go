@@ -269,8 +269,7 @@ func (d *delivery) follow(ctx context.Context, sink *collect.Folder, o collect.O
 	visitor.Visit = func(unit uint64, r *results.Result) error { return d.hooks.OnUnit(unit, visitor.Parameters, r) }
 	o.Until = collect.Delivered
 	if _, err = d.source.Fill(ctx, d.reviewed(visitor), o); err != nil && visitor.Parameters != nil { // Otherwise nothing was written.
-		folder.NoteVerified()
-		err = errors.Join(err, folder.Save())
+		err = errors.Join(err, folder.SaveUnfinished())
 	}
 	return err
 }

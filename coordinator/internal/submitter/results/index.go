@@ -78,11 +78,13 @@ func (f *Folder) Rows() *Rows { return f.rows }
 func (f *Folder) SetRows(rows *Rows) { f.rows = rows }
 
 // Save writes units.json. Call it before Combine, and however the work ended.
-func (f *Folder) Save() error {
+func (f *Folder) Save() error { return f.saveIndex(f.rows) }
+
+func (f *Folder) saveIndex(rows *Rows) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.listed = nil
-	return durable.WriteStream(f.root, indexFile, filePerm&^0o022, func(w io.Writer) error { return writeIndex(w, f.rows, f.parameters) })
+	return durable.WriteStream(f.root, indexFile, filePerm&^0o022, func(w io.Writer) error { return writeIndex(w, rows, f.parameters) })
 }
 
 // indexEntry is a row as it is read from units.json.

@@ -35,7 +35,7 @@ func (f *Folder) SetAsideIfChanged(unit uint64) (string, error) {
 	if _, err := f.root.Lstat(name); err != nil {
 		return "", ignoreMissing(err)
 	}
-	if _, _, intact := f.read(name); intact {
+	if _, _, err := f.read(name); err == nil {
 		return "", nil
 	}
 	aside := "changed-" + path.Base(name) + "-" + strings.ToLower(rand.Text()[:6])

@@ -2,6 +2,7 @@ package results
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"idlegrid/jobs"
@@ -9,7 +10,7 @@ import (
 )
 
 // SavedResult returns a unit's intact result if units.json lists it as accepted, or else nil. The unit's folder alone is not enough:
-// it names no job, and may have been copied from another one.
+// it names no job, and may have been copied from another one. A file that exists but cannot be read is an error.
 //
 // It does not touch the disk for a unit that has had no folder since Open, so it can be called for every open unit of a large job.
 func (f *Folder) SavedResult(unit uint64) (*Result, error) {
@@ -19,14 +20,42 @@ func (f *Folder) SavedResult(unit uint64) (*Result, error) {
 	if !mayHave {
 		return nil, nil
 	}
-	r, ok := f.readResult(unit)
-	if !ok {
-		return nil, nil
-	}
-	if listed, err := f.listedDigests(); err != nil || listed[unit] != r.Digest {
+	listed, err := f.listedDigests()
+	if err != nil || listed[unit].IsZero() {
 		return nil, err
 	}
+	r, err := f.readResult(unit)
+	if err != nil || r.Digest != listed[unit] {
+		return nil, errorIfUnreadable(f.UnitDir(unit), err)
+	}
 	return &r, nil
+}
+
+// SaveUnfinished is Save for a download that was interrupted or has failed. A unit that units.json lists as accepted stays so,
+// unless its files have changed or are gone. The folder's own rows do not change.
+func (f *Folder) SaveUnfinished() error {
+	listed, err := f.listedDigests()
+	if err != nil {
+		return err
+	}
+	rows := NewRows(f.job.Units)
+	for row := range f.rows.All() {
+		if row.Status != ledger.Accepted {
+			if saved, unreadable := f.SavedResult(row.Unit); saved != nil || unreadable != nil {
+				row = Row{Unit: row.Unit, Status: ledger.Accepted, Digest: listed[row.Unit]}
+			}
+		}
+		rows.Set(row)
+	}
+	return f.saveIndex(rows)
+}
+
+// errorIfUnreadable returns nil if err only means that a file is missing or has the wrong content.
+func errorIfUnreadable(name string, err error) error {
+	if !errors.As(ignoreMissing(err), new(*fs.PathError)) {
+		return nil
+	}
+	return jobs.WithHint(fmt.Errorf("cannot read %s: %w", name, err), "close the programs that use it, and check its permissions")
 }
 
 func (f *Folder) setMayHave(unit uint64, mayHave bool) {
@@ -50,7 +79,7 @@ func (f *Folder) listedDigests() ([]jobs.Digest, error) {
 		}
 		return err
 	})
-	if errors.As(ignoreMissing(err), new(*fs.PathError)) {
+	if err := errorIfUnreadable(indexFile, err); err != nil {
 		return nil, err
 	}
 	f.listed = listed

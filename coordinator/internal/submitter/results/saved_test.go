@@ -36,3 +36,30 @@ func TestASavedResultMustBeInTheIndex(t *testing.T) {
 	f.Note(row)
 	expect("not accepted", f.Save(), false)
 }
+
+func TestAnUnfinishedDownloadKeepsOnlyListedIntactResults(t *testing.T) {
+	const intact, deleted, unlisted, downloaded = 0, 1, 2, 3
+	f, err := Open(t.TempDir(), Job{ID: jobs.Digest{1}, Name: "job", Units: 4})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	put := func(unit uint64) error { return f.Put(unit, &Result{Status: ledger.Accepted}) }
+	err = errors.Join(put(intact), put(deleted), f.Save(), put(unlisted), os.RemoveAll(f.UnitDir(deleted)))
+	f.Rows().Clear()
+	if err := errors.Join(err, put(downloaded), f.SaveUnfinished()); err != nil {
+		t.Fatal(err)
+	}
+	listed, err := f.listedDigests()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for unit, digest := range listed {
+		if digest.IsZero() != (unit == deleted || unit == unlisted) {
+			t.Errorf("unit %d is listed with the digest %s", unit, digest)
+		}
+	}
+	if row := f.Rows().At(intact); row.Status != ledger.Open {
+		t.Errorf("a later round would trust %+v", row)
+	}
+}

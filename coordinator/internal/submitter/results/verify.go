@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
+
+var errMismatch = errors.New("the folder does not hold the expected result")
 
 // Verified returns the digest of a successful unit whose folder is there and holds exactly what the digest
 // says. It is false for anything else, unreadable or not: such a unit is to be fetched or run again.
@@ -32,43 +35,43 @@ func (f *Folder) NoteVerified() {
 
 // ReadUnit is Verified, and also returns the outcome. Its data can be read until the folder is closed.
 func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool) {
-	r, ok := f.readResult(unit)
-	return r.Stream, r.Digest, ok
+	r, err := f.readResult(unit)
+	return r.Stream, r.Digest, err == nil
 }
 
-func (f *Folder) readResult(unit uint64) (Result, bool) {
-	o, meta, ok := f.read(unitFolder(unit))
-	if !ok || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
-		return Result{}, false
+func (f *Folder) readResult(unit uint64) (Result, error) {
+	o, meta, err := f.read(unitFolder(unit))
+	if err != nil || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
+		return Result{}, cmp.Or(err, errMismatch)
 	}
 	digest, err := jobs.ParseDigest(meta.Digest)
 	r := Result{Status: ledger.Accepted, Stream: o, Digest: digest}
 	if err == nil && meta.Agent != "" {
 		r.Agent, err = jobs.ParseKeyID(meta.Agent)
 	}
-	return r, err == nil
+	return r, err
 }
 
 // ReadCombined returns what is in combined/, if it is whole and did not fail.
 func (f *Folder) ReadCombined() (*Result, bool) {
-	s, meta, ok := f.read(combinedFolder)
-	if !ok || meta.Failure != nil {
+	s, meta, err := f.read(combinedFolder)
+	if err != nil || meta.Failure != nil {
 		return nil, false
 	}
 	o, err := s.Load()
 	return &Result{Status: ledger.Accepted, Outcome: o}, err == nil
 }
 
-// read opens a folder that write made. It is false if the folder does not match its digest.
-func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool) {
+// read opens a folder that write made. It fails if the folder does not match its digest.
+func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, err error) {
 	folder, err := f.root.OpenRoot(name)
 	if err != nil {
-		return nil, meta, false
+		return nil, meta, err
 	}
 	defer folder.Close() // It was only read.
 	text, err := readFile(folder, metaFile, maxMeta)
 	if err != nil || json.Unmarshal(text, &meta) != nil {
-		return nil, meta, false
+		return nil, meta, cmp.Or(err, errMismatch)
 	}
 	content := func(file string, size int64) record.Content {
 		return record.Content{Size: size, Open: func() (io.ReadCloser, error) { return f.root.Open(path.Join(name, file)) }}
@@ -77,13 +80,13 @@ func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool)
 	for file, c := range map[string]*record.Content{stdoutFile: &o.Stdout, stderrFile: &o.Stderr} {
 		info, err := folder.Lstat(file)
 		if err != nil || !info.Mode().IsRegular() {
-			return nil, meta, false
+			return nil, meta, cmp.Or(err, errMismatch)
 		}
 		*c = content(file, info.Size())
 	}
 	renamed, err := f.readRenames(name)
 	if err != nil {
-		return nil, meta, false
+		return nil, meta, err
 	}
 	originals := renamed.inverse(outFolder)
 	files, err := list(folder, outFolder)
@@ -92,10 +95,13 @@ func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool)
 		o.Files = append(o.Files, record.StreamFile{Path: original, Content: content(file.path, file.size)})
 	}
 	if err != nil || o.Check() != nil {
-		return nil, meta, false
+		return nil, meta, cmp.Or(err, errMismatch)
 	}
 	digest, err := o.Digest()
-	return o, meta, err == nil && digest.String() == meta.Digest
+	if err == nil && digest.String() != meta.Digest {
+		err = errMismatch
+	}
+	return o, meta, err
 }
 
 // readFile reads a regular file of at most limit bytes.

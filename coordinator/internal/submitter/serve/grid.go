@@ -89,9 +89,6 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 		}
 	}
 	result, err := collect.Run(ctx, j.job, h.sink(folder), collect.Options{Until: collect.Delivered, Notify: h.notify, OnStatus: onStatus})
-	if result.Unconfirmed > 0 {
-		h.notify(result.UnconfirmedNotice())
-	}
 	if err != nil || result.Undelivered == nil {
 		return result.State, err
 	}
