@@ -250,3 +250,25 @@ func TestAnUnreadableFileLeavesACompleteFolderAlone(t *testing.T) {
 		}
 	})
 }
+
+func TestADownloadReplacesARulingWhoseReportIsLost(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "")
+		asSubmitter(g, j.Job, func(c *gridclient.Client, _ records.Job) error {
+			return c.PushRuling(g.T.Context(), record.Ruling{Job: j.ID, Sequence: 1, Units: []record.RuledUnit{{Unit: 2, Outcome: jobs.Digest{9}}}})
+		})
+		expectComplete := func() {
+			g.T.Helper()
+			if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {
+				g.T.Fatalf("%v, %q", err, j.notices)
+			}
+		}
+		j.Await(time.Hour)
+		expectComplete()
+		endJob(g, j.Job, record.TypeSeal)
+		awaitArchived(g, j.Job)
+		g.Agents[0].Stop()
+		time.Sleep(2 * time.Minute)
+		expectComplete()
+	})
+}
