@@ -3,7 +3,7 @@ package results
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"syscall"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -50,12 +50,12 @@ func (f *Folder) SaveUnfinished() error {
 	return f.saveIndex(rows)
 }
 
-// errorIfUnreadable returns nil if err only means that a file is missing or has the wrong content.
+// errorIfUnreadable returns nil if err only means that a file is missing or has the wrong type or content.
 func errorIfUnreadable(name string, err error) error {
-	if !errors.As(ignoreMissing(err), new(*fs.PathError)) {
+	if code, ok := errors.AsType[syscall.Errno](ignoreMissing(err)); !ok || code == syscall.ENOTDIR || code == syscall.ELOOP {
 		return nil
 	}
-	return jobs.WithHint(fmt.Errorf("cannot read %s: %w", name, err), "close the programs that use it, and check its permissions")
+	return fmt.Errorf("cannot read %s: %w; close the programs that use it, and check its permissions", name, err)
 }
 
 func (f *Folder) setMayHave(unit uint64, mayHave bool) {

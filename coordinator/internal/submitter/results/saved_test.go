@@ -35,6 +35,8 @@ func TestASavedResultMustBeInTheIndex(t *testing.T) {
 	row.Status = ledger.Conflict
 	f.Note(row)
 	expect("not accepted", f.Save(), false)
+	expect("listed again", errors.Join(put("own"), f.Save()), true)
+	expect("a file in place of the folder", errors.Join(os.RemoveAll(f.UnitDir(0)), os.WriteFile(f.UnitDir(0), nil, 0o600)), false)
 }
 
 func TestAnUnfinishedDownloadKeepsOnlyListedIntactResults(t *testing.T) {

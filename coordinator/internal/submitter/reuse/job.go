@@ -235,5 +235,6 @@ func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 	if outcome, digest, ok := to.Fallback.ReadUnit(n); ok && digest == j.reused[n] {
 		return accepted, to.Put(n, &results.Result{Status: ledger.Accepted, Stream: outcome, Reused: true})
 	}
-	return gone, nil
+	_, err = to.Fallback.SavedResult(n) // An unreadable result is not gone.
+	return gone, err
 }

@@ -1,6 +1,7 @@
 package reuse
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -221,6 +222,16 @@ func TestResultDeletedAfterSubmission(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, row, err)
 		}
 	}
+	t.Run("unreadable in the fallback", func(t *testing.T) {
+		if os.Geteuid() <= 0 {
+			t.Skip("file modes do not stop root or Windows from reading")
+		}
+		must(t, folder.Save())
+		must(t, os.Chmod(filepath.Join(folder.UnitDir(0), "meta.json"), 0))
+		if _, err := j.Restore(0, Destination{Put: discard, Fallback: folder}); !errors.Is(err, os.ErrPermission) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestWarnings(t *testing.T) {
