@@ -30,7 +30,7 @@ func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sin
 	return result, errors.Join(err, sink.End(r))
 }
 
-// checkComplete names the first unit that the folder cannot supply.
+// checkComplete returns an error for the first unit that the folder cannot supply.
 func checkComplete(ctx context.Context, j *job.Job, saved *results.Folder) error {
 	refuse := func(unit uint64, reason string) error {
 		return jobs.WithHint(fmt.Errorf("%w; in the results folder, unit %d %s", gridclient.ErrKeepersOff, unit, reason),

@@ -59,7 +59,7 @@ type Rulings struct {
 	runs []records.Job
 }
 
-// Rulings returns those of the runs that are known now.
+// Rulings returns a lookup for the original and for the retries that are known now.
 func (j *Job) Rulings() Rulings { return Rulings{j, j.Runs()} }
 
 // Reject reports whether a ruling names another outcome of a unit than the saved one. It needs no reports. As in Window, an

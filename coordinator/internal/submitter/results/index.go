@@ -77,7 +77,7 @@ func (f *Folder) Rows() *Rows { return f.rows }
 // SetRows continues with the rows that the folder had when it was last open. Call it before Put and Save.
 func (f *Folder) SetRows(rows *Rows) { f.rows = rows }
 
-// Save writes units.json. Call it before Combine, and however the work ended.
+// Save writes units.json. Call it before Combine. After a failed download, call SaveUnfinished instead.
 func (f *Folder) Save() error { return f.saveIndex(f.rows) }
 
 func (f *Folder) saveIndex(rows *Rows) error {
