@@ -297,7 +297,7 @@ func TestRulingsSettle(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := told(t, terms(c.quorum, 0), c.said)
 			u := wantStatus(t, l, u0, c.status)
-			if (c.want != "" && u.Outcome != outcome(c.want)) || u.Ruled != c.ruled || u.StaleRuling != (c.status == ledger.Accepted && !c.ruled) {
+			if (c.want != "" && u.Outcome != outcome(c.want)) || u.Ruled != c.ruled {
 				t.Errorf("%+v", u)
 			}
 		})

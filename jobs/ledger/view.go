@@ -11,16 +11,15 @@ import (
 
 // Unit is what a ledger shows of one unit. Sealed and dead units keep what was known of them before.
 type Unit struct {
-	Status      Status
-	Bundle      uint64
-	Outcome     jobs.Digest  // the accepted one; of a unit that fails, what its last failure wrote; may be zero
-	Failure     jobs.Failure // the last one, of a unit without an accepted outcome; its text is in the report
-	Differs     bool         // accepted, and there are other outcomes as well
-	Ruled       bool         // accepted by a ruling
-	StaleRuling bool         // accepted, although a ruling names another outcome that no valid report has
-	Stopped     bool         // a person has ended it; Failure is StoppedFailure, or an earlier one if it was not running
-	Attempts    uint32       // attempts that anything was reported of
-	From        ReportRef    // where Outcome and Failure come from; zero if there is neither
+	Status   Status
+	Bundle   uint64
+	Outcome  jobs.Digest  // the accepted one; of a unit that fails, what its last failure wrote; may be zero
+	Failure  jobs.Failure // the last one, of a unit without an accepted outcome; its text is in the report
+	Differs  bool         // accepted, and there are other outcomes as well
+	Ruled    bool         // accepted by a ruling
+	Stopped  bool         // a person has ended it; Failure is StoppedFailure, or an earlier one if it was not running
+	Attempts uint32       // attempts that anything was reported of
+	From     ReportRef    // where Outcome and Failure come from; zero if there is neither
 }
 
 // ReportRef names a report and what it says in passing about a unit.
@@ -76,7 +75,6 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 	u := Unit{
 		Status: v.status, Bundle: l.terms.First/uint64(l.terms.Bundle) + i,
 		Differs: v.differs, Ruled: v.ruled, Attempts: v.attempts,
-		StaleRuling: v.status == Accepted && !v.ruled && !l.RuledOutcome(unit).IsZero(),
 	}
 	if v.from != nil {
 		u.Outcome, u.From, u.Failure.Kind, u.Stopped = v.from.outcome, l.ref(v.from), v.from.failure, v.stopped

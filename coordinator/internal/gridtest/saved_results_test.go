@@ -251,24 +251,24 @@ func TestAnUnreadableFileLeavesACompleteFolderAlone(t *testing.T) {
 	})
 }
 
-func TestADownloadReplacesARulingWhoseReportIsLost(t *testing.T) {
+// The ruled report may only be on a PC that is off. A new ruling would overwrite results that were already final.
+func TestADownloadKeepsARulingWhoseReportIsMissing(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		j := newSavedJob(g, "")
 		asSubmitter(g, j.Job, func(c *gridclient.Client, _ records.Job) error {
 			return c.PushRuling(g.T.Context(), record.Ruling{Job: j.ID, Sequence: 1, Units: []record.RuledUnit{{Unit: 2, Outcome: jobs.Digest{9}}}})
 		})
-		expectComplete := func() {
-			g.T.Helper()
-			if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {
-				g.T.Fatalf("%v, %q", err, j.notices)
-			}
-		}
 		j.Await(time.Hour)
-		expectComplete()
+		if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {
+			g.T.Fatalf("%v, %q", err, j.notices)
+		}
 		endJob(g, j.Job, record.TypeSeal)
 		awaitArchived(g, j.Job)
 		g.Agents[0].Stop()
 		time.Sleep(2 * time.Minute)
-		expectComplete()
+		before := j.files()
+		if _, err := j.deliver(deliver.Options{}); err == nil || !strings.Contains(err.Error(), "unit 2 differs") || !maps.Equal(before, j.files()) {
+			t.Errorf("%v, %q", err, j.notices)
+		}
 	})
 }

@@ -184,15 +184,14 @@ func (j *Job) findSuccess(u *Unit, match func(ledger.Try) bool) (t ledger.Try, o
 }
 
 // Rule makes the outcomes that Fetch has delivered final. Where two runs of a unit differ, the submitter signs a ruling for the
-// delivered one, so that every later fetch gives the same. A stale ruling is replaced too, because it would reject the saved result
-// once the reports are out of reach. Rule does nothing unless this client is the job's submitter.
+// delivered one, so that every later fetch gives the same. It does nothing for anyone else.
 func (j *Job) Rule(ctx context.Context, w *Window, rows []results.Row) error {
 	if j.options.Observer || !j.IsOwn() {
 		return nil
 	}
 	ruled := map[jobs.JobID][]record.RuledUnit{}
 	for i, row := range rows {
-		if u := &w.Units[i]; (u.Differs || u.StaleRuling) && !u.Ruled && row.Status == ledger.Accepted && j.endOf(*u.Run) == "" {
+		if u := &w.Units[i]; u.Differs && !u.Ruled && row.Status == ledger.Accepted && j.endOf(*u.Run) == "" {
 			ruled[u.Run.ID] = append(ruled[u.Run.ID], record.RuledUnit{Unit: u.Index, Outcome: u.Outcome})
 		}
 	}
