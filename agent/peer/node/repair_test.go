@@ -75,6 +75,20 @@ func (o *office) on(i int) {
 	o.nodes[i], o.stop[i] = o.serve(i+1, o.states[i])
 }
 
+// awaitConnected waits until the pool consists of these nodes, and the others answer calls of the first. Gossip alone does not show
+// that: a handshake that began while a node was stopping blocks calls to it until it times out.
+func (o *office) awaitConnected(caller *Node, others ...*Node) {
+	o.t.Helper()
+	isSilent := func(m peer.Member) bool {
+		_, err := caller.Client.Have(o.t.Context(), o.job, []jobs.Blob{o.blob}, m)
+		return err != nil
+	}
+	o.within(3*time.Minute, "the nodes are connected", func() bool {
+		return reachable(append([]*Node{caller}, others...)...) &&
+			!slices.ContainsFunc(peer.Sources(caller.ID(), o.blob.Digest, caller.Members()), isSilent)
+	})
+}
+
 // off has some go off at one moment: one after the other, the last holder that is on could be given company.
 func (o *office) off(who ...int) {
 	var stops sync.WaitGroup
@@ -467,7 +481,7 @@ func TestP6LastCopyStays(t *testing.T) {
 			t.Errorf("with one other copy: %v", err)
 		}
 		o.on(who[0])
-		o.within(3*time.Minute, "it is back", func() bool { return reachable(n, o.nodes[who[0]], o.nodes[who[2]]) })
+		o.awaitConnected(n, o.nodes[who[0]], o.nodes[who[2]])
 		if err := n.janitor.EvictBlob(o.t.Context(), e); err != nil || n.Blobs.Has(o.blob.Digest) {
 			t.Errorf("with two others: %v", err)
 		}
@@ -651,7 +665,7 @@ func TestP6QuotaShrinks(t *testing.T) {
 				b := jobs.Blob{Digest: jobs.DigestOf(last), Size: int64(len(last))}
 				cached := blobs.Claim{Job: o.job, Kind: blobs.Cached}
 				o.must(errors.Join(n.Blobs.Put(cached, b, bytes.NewReader(last)), n.Blobs.Put(cached, o.blob, bytes.NewReader(o.data))))
-				o.within(3*time.Minute, "others are reachable", func() bool { return reachable(n, o.nodes[who[0]], o.nodes[who[1]], o.nodes[who[2]]) })
+				o.awaitConnected(n, o.nodes[who[0]], o.nodes[who[1]], o.nodes[who[2]])
 				n.Blobs.SetQuota(quota)
 				o.within(3*time.Minute, "what others have is gone", func() bool { return !n.Blobs.Has(o.blob.Digest) })
 				time.Sleep(time.Hour)
@@ -689,7 +703,7 @@ func TestP2DiskOfTheOwner(t *testing.T) {
 				o.on(extra)
 				n := o.nodes[extra]
 				o.must(n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Cached}, o.blob, bytes.NewReader(o.data)))
-				o.within(3*time.Minute, "others are reachable", func() bool { return reachable(n, o.nodes[who[0]], o.nodes[who[1]], o.nodes[who[2]]) })
+				o.awaitConnected(n, o.nodes[who[0]], o.nodes[who[1]], o.nodes[who[2]])
 				free.Store(-1)
 				if err := n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Own}, jobs.Blob{Digest: jobs.DigestOf(nil)}, bytes.NewReader(nil)); full != (err != nil) {
 					t.Fatalf("a write to the disk: %v", err)
@@ -745,7 +759,7 @@ func TestP11CheckpointsOfOneSubmitter(t *testing.T) {
 		o.quota = 16 << 20
 		o.on(1)
 		author, holder := o.nodes[0], o.nodes[1]
-		o.within(3*time.Minute, "both are reachable", func() bool { return reachable(author, holder) })
+		o.awaitConnected(author, holder)
 		data := make([]byte, 2<<20)
 		save := func(unit uint64) error {
 			data[0] = byte(unit)
@@ -779,7 +793,7 @@ func TestP11BlobsOfOneAgent(t *testing.T) {
 		restart := func() {
 			o.off(1)
 			o.on(1)
-			o.within(3*time.Minute, "both are reachable", func() bool { return reachable(o.nodes[0], o.nodes[1]) })
+			o.awaitConnected(o.nodes[0], o.nodes[1])
 		}
 		o.quota = 16 << 20
 		restart()
