@@ -1,6 +1,10 @@
 package steward
 
-import "time"
+import (
+	"time"
+
+	"idlegrid/jobs/backoff"
+)
 
 // The back-off between two probes of a suspect or faulty agent.
 const (
@@ -34,7 +38,7 @@ func (r *round) probe() {
 		if schedule.last != nil && r.session.leased[*schedule.last] {
 			schedule.backoff = max(minProbeBackoff, schedule.backoff/2)
 		} else {
-			schedule.backoff = min(maxProbeBackoff, 2*schedule.backoff)
+			schedule.backoff = backoff.Doubling{First: minProbeBackoff, Max: maxProbeBackoff}.Next(schedule.backoff)
 		}
 		schedule.dueAt, schedule.last = r.now.Add(schedule.backoff), &bundle
 		r.lease(bundle, 1)
