@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,7 +16,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -35,12 +35,12 @@ type savedJob struct {
 
 	// These describe the last delivery.
 	notices  []string
-	followed int
+	followed map[uint64]jobs.Digest
 }
 
 // newSavedJob downloads a job, and then restores its only agent from a backup in which unit 0 is accepted, unit 1 has failed once,
 // and unit 2 has no report. Each run has another output. end is the type of the record that ends the job, or empty.
-func newSavedJob(g *gridtest.Grid, end string) *savedJob {
+func newSavedJob(g *gridtest.Grid, end string, change ...func(*manifest.Manifest)) *savedJob {
 	var runs [3]atomic.Int32
 	g.Work(func(u gridtest.Unit) gridtest.Result {
 		run := runs[u.Number].Add(1)
@@ -52,13 +52,14 @@ func newSavedJob(g *gridtest.Grid, end string) *savedJob {
 		}
 		return r
 	})
-	j, pc := &savedJob{Job: g.Submit(3, func(m *manifest.Manifest) { m.Retries = 2 }), g: g, home: g.T.TempDir()}, g.Agents[0]
+	change = append(change, func(m *manifest.Manifest) { m.Retries = 2 })
+	j, pc := &savedJob{Job: g.Submit(3, change...), g: g, home: g.T.TempDir()}, g.Agents[0]
 	time.Sleep(2 * time.Minute)
 	pc.Stop()
 	restore := pc.Snapshot()
 	pc.Start()
 	j.Await(time.Hour)
-	if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {
+	if report, err := j.deliver(deliver.Options{SkipVerify: true}); err != nil || !report.Complete() {
 		g.T.Fatal("the first download is not complete: ", err)
 	}
 	pc.Stop()
@@ -74,12 +75,12 @@ func newSavedJob(g *gridtest.Grid, end string) *savedJob {
 
 func (j *savedJob) deliver(o deliver.Options) (report *deliver.Report, err error) {
 	o.Dir, o.Table, o.Overwrite = filepath.Join(j.home, "results"), filepath.Join(j.home, "table.csv"), true
-	j.notices, j.followed = nil, 0
+	j.notices, j.followed = nil, map[uint64]jobs.Digest{}
 	asSubmitter(j.g, j.Job, func(c *gridclient.Client, job records.Job) error {
 		report, err = deliver.Run(j.g.T.Context(), deliver.Grid{Job: whole(c, job)}, o, deliver.Hooks{
 			Notify: func(n notice.Notice) { j.notices = append(j.notices, n.Text) },
-			OnUnit: func(uint64, results.Parameters, *results.Result) error {
-				j.followed++
+			OnUnit: func(unit uint64, _ results.Parameters, r *results.Result) error {
+				j.followed[unit] = r.Digest
 				return nil
 			},
 		})
@@ -111,8 +112,8 @@ func (j *savedJob) expectUnchanged(o deliver.Options) {
 	if after := j.files(); err != nil || !report.Complete() || !maps.Equal(before, after) {
 		j.g.T.Fatalf("error %v; units.json is %s", err, after[filepath.Join(j.home, "results", "units.json")])
 	}
-	if len(j.notices) != 1 || !strings.Contains(j.notices[0], "2 units") || o.Follow && j.followed != 3 {
-		j.g.T.Errorf("notices %q; %d units were followed", j.notices, j.followed)
+	if len(j.notices) != 1 || !strings.Contains(j.notices[0], "2 units") || o.Follow && len(j.followed) != 3 {
+		j.g.T.Errorf("notices %q; %d units were followed", j.notices, len(j.followed))
 	}
 }
 
@@ -174,17 +175,91 @@ func TestASealedFolderIsUsedWhileAllAgentsAreOff(t *testing.T) {
 	})
 }
 
-func TestFollowingWaitsUntilTheGridConfirmsTheFolder(t *testing.T) {
+func TestFollowingPrintsTheResultsThatEndUpInTheFolder(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		j := newSavedJob(g, "")
-		asSubmitter(g, j.Job, func(c *gridclient.Client, job records.Job) error {
-			sink := &collect.Folder{Dir: filepath.Join(j.home, "results"), Label: whole(c, job).Label()}
-			result, err := collect.Run(g.T.Context(), whole(c, job), sink, collect.Options{Until: collect.Delivered})
-			if result.State != gridclient.StateDone || result.Unconfirmed > 0 {
-				t.Errorf("the wait ended with %+v", result)
+		report, err := j.deliver(deliver.Options{Wait: true, Follow: true})
+		if err != nil || !report.Complete() || len(j.notices) > 0 {
+			g.T.Fatalf("%v, %q", err, j.notices)
+		}
+		for row := range report.Rows.All() {
+			if row.Digest != j.followed[row.Unit] {
+				t.Errorf("unit %d was printed with another result than the folder has", row.Unit)
 			}
-			return errors.Join(err, sink.Close())
+		}
+	})
+}
+
+func TestFollowingEndsWithASavedResultIfTheNewRunFails(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "")
+		j.failNewRuns()
+		j.expectUnchanged(deliver.Options{Wait: true, Follow: true})
+	})
+}
+
+// failNewRuns restarts the agent, and lets all further runs fail.
+func (j *savedJob) failNewRuns() {
+	j.g.Agents[0].Stop()
+	j.g.Work(func(gridtest.Unit) gridtest.Result {
+		return gridtest.Result{Takes: time.Minute, Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "bad luck"}}
+	})
+	j.g.Agents[0].Start()
+	time.Sleep(time.Minute)
+}
+
+func TestUnconfirmedResultsDoNotPassAsVerified(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, "", func(m *manifest.Manifest) { m.VerifyPercent = 100 })
+		j.failNewRuns()
+		report, err := j.deliver(deliver.Options{Wait: true})
+		if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "cannot be verified") || report.Verification != nil {
+			t.Errorf("%v, %+v", err, report.Verification)
+		}
+		j.expectUnchanged(deliver.Options{SkipVerify: true})
+	})
+}
+
+func TestAFailedAttemptOverwritesNoSuccessOfAnEndedJob(t *testing.T) {
+	for name, end := range map[string]string{"sealed": record.TypeSeal, "cancelled": record.TypeCancel} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 1, func(g *gridtest.Grid) {
+				j := newSavedJob(g, end)
+				stdout := filepath.Join(j.home, "results", "units", "000001", "stdout")
+				for _, o := range []deliver.Options{{}, {Wait: true, Follow: true}} {
+					before, removeErr := j.files()[stdout], os.Remove(filepath.Join(j.home, "results", "units.json"))
+					report, err := j.deliver(o)
+					if err := errors.Join(removeErr, err); err != nil {
+						g.T.Fatal(err)
+					}
+					if after, row := j.files()[stdout], report.Rows.At(1); before == "" || after != before || row.Status == ledger.Accepted {
+						t.Errorf("the output was %q and is %q, with the row %+v", before, after, row)
+					}
+				}
+			})
 		})
+	}
+}
+
+func TestFollowingWarnsOfAPrintedResultThatWasRevoked(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Takes: time.Minute + time.Duration(u.Number)*time.Hour, Outcome: record.Outcome{Stdout: []byte(u.On.IP)}}
+		})
+		j, id := &savedJob{Job: g.Submit(2), g: g, home: g.T.TempDir()}, g.Agents[0].Node().ID()
+		var operator sync.WaitGroup
+		operator.Go(func() {
+			time.Sleep(10 * time.Minute)
+			g.Add(peer.AlwaysOn).Start()
+			g.AwaitPool(2)
+			g.Agents[0].Stop()
+			revoke(g, &gridv1.RevokeRequest{Key: id.String()})
+		})
+		_, err := j.deliver(deliver.Options{Wait: true, Follow: true})
+		operator.Wait()
+		if notices := strings.Join(j.notices, "\n"); err != nil || !strings.Contains(notices, "the output of 1 unit is no longer accepted") {
+			t.Errorf("%v, %q", err, notices)
+		}
 	})
 }
 

@@ -182,8 +182,7 @@ func (c *collector) isFinal(now progress, held bool, left remainder) bool {
 	case now.ended:
 		return true
 	case c.options.Until == Delivered:
-		rerunning := left.unconfirmed > 0 && !now.over // The job could not be verified or sealed yet.
-		return left.unreachable == nil && (left.open == 0 && !rerunning || now.over && held)
+		return left.unreachable == nil && (left.open == 0 || now.over && held)
 	}
 	// The stewards' counts may be older than the round, in which a lost result has reopened its unit.
 	recomputing := left.lost > 0 && (c.lostSince.IsZero() || time.Since(c.lostSince) < reopenTimeout)

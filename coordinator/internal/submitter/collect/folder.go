@@ -80,6 +80,9 @@ func (f *Folder) Has(unit uint64) (jobs.Digest, bool) { return f.open.Verified(u
 // WantsFailure implements Sink.
 func (*Folder) WantsFailure(r Round, _ uint64, _ ledger.Status) bool { return r.Last }
 
+// WantsUnconfirmed implements Sink.
+func (*Folder) WantsUnconfirmed(Round) bool { return true }
+
 // Put implements Sink. A failure without output has only its row, and so does not replace the output that an earlier download saved.
 func (f *Folder) Put(unit uint64, r *results.Result) error {
 	if r.Stream == nil && r.Failure.Failed() {

@@ -79,7 +79,7 @@ func (p *pass) run(ctx context.Context) error {
 	fetching, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	receiver := job.Receiver{
-		Has: p.has, Fallback: p.sink.Fallback(),
+		Has: p.has, Fallback: p.sink.Fallback(), DefersUnconfirmed: !p.sink.WantsUnconfirmed(p.round),
 		WantsFailure: func(unit uint64, status ledger.Status) bool { return p.sink.WantsFailure(p.round, unit, status) },
 		Put: func(unit uint64, r *results.Result) error {
 			err := context.Cause(fetching)

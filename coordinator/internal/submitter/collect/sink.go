@@ -14,6 +14,8 @@ type Sink interface {
 	Has(unit uint64) (jobs.Digest, bool)
 	// WantsFailure reports whether to put a unit whose last attempt has failed. The unit may still be open.
 	WantsFailure(r Round, unit uint64, status ledger.Status) bool
+	// WantsUnconfirmed reports whether to put a result that only the Fallback has. A new run of the unit may still replace it.
+	WantsUnconfirmed(Round) bool
 	// Put stores a result, whose data can be read only during the call. A failure whose output cannot be fetched has no Stream.
 	// A unit is put again if its result changes, as after a revocation.
 	Put(unit uint64, r *results.Result) error
@@ -80,6 +82,9 @@ func (*Func) Has(uint64) (jobs.Digest, bool) { return jobs.Digest{}, false }
 
 // WantsFailure implements Sink.
 func (f *Func) WantsFailure(r Round, _ uint64, _ ledger.Status) bool { return f.Failures && r.Last }
+
+// WantsUnconfirmed implements Sink.
+func (*Func) WantsUnconfirmed(Round) bool { return true }
 
 // Put implements Sink.
 func (f *Func) Put(unit uint64, r *results.Result) error {

@@ -50,6 +50,9 @@ func (v *Visitor) WantsFailure(_ Round, unit uint64, status ledger.Status) bool 
 	return status != ledger.Open && !v.isVisited(unit)
 }
 
+// WantsUnconfirmed implements Sink. A visit cannot be taken back, so it waits until the unit will not run again.
+func (*Visitor) WantsUnconfirmed(r Round) bool { return r.Last }
+
 // Put implements Sink.
 func (v *Visitor) Put(unit uint64, r *results.Result) error {
 	if v.isVisited(unit) {
@@ -66,7 +69,7 @@ func (v *Visitor) Put(unit uint64, r *results.Result) error {
 	if v.err != nil {
 		return v.err
 	}
-	v.visited.Set(results.Row{Unit: unit, Status: r.Status})
+	v.visited.Set(results.Row{Unit: unit, Status: r.Status, Digest: r.Digest})
 	if err := v.Visit(unit, r); err != nil {
 		v.err = sinkError{err}
 	}
@@ -87,6 +90,19 @@ func (v *Visitor) store(unit uint64, r *results.Result) error {
 		}
 	}
 	return v.Folder.Put(unit, r)
+}
+
+// Superseded returns the units whose visited result is no longer the accepted one in rows, as after a revocation.
+func (v *Visitor) Superseded(rows *results.Rows) (units []uint64) {
+	if v.visited == nil {
+		return nil
+	}
+	for seen := range v.visited.All() {
+		if seen.Status == ledger.Accepted && !seen.Digest.IsZero() && rows.At(seen.Unit).Digest != seen.Digest {
+			units = append(units, seen.Unit)
+		}
+	}
+	return units
 }
 
 // Fallback implements Sink.

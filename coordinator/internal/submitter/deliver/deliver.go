@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -238,15 +239,17 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 	o.Notify, o.OnStatus = d.hooks.Notify, d.hooks.OnStatus
 	folder, hasFolder := sink.(*collect.Folder)
 	continues := hasFolder && results.Holds(folder.Dir, folder.Label.ID)
+	var printed collect.Visitor
 	if hasFolder && d.options.Follow {
-		if err := d.follow(ctx, folder, o); err != nil {
+		if err := d.follow(ctx, folder, &printed, o); err != nil {
 			return err
 		}
 	}
 	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, gridclient.ErrKeepersOff) {
 		return d.fillFromFolder(ctx, sink, err)
 	}
-	if err == nil && d.Unconfirmed > 0 {
+	if err == nil {
+		d.warnOfSuperseded(printed.Superseded(d.Rows))
 		err = d.reportUnconfirmed()
 	}
 	if err != nil || d.reviewer == nil {
@@ -260,12 +263,12 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 }
 
 // follow writes units into the folder and passes them to OnUnit as they finish. It keeps the folder locked.
-func (d *delivery) follow(ctx context.Context, sink *collect.Folder, o collect.Options) error {
+func (d *delivery) follow(ctx context.Context, sink *collect.Folder, visitor *collect.Visitor, o collect.Options) error {
 	folder, err := sink.Open()
 	if err != nil {
 		return err
 	}
-	visitor := &collect.Visitor{Folder: folder}
+	visitor.Folder = folder
 	visitor.Visit = func(unit uint64, r *results.Result) error { return d.hooks.OnUnit(unit, visitor.Parameters, r) }
 	o.Until = collect.Delivered
 	if _, err = d.source.Fill(ctx, d.reviewed(visitor), o); err != nil && visitor.Parameters != nil { // Otherwise nothing was written.
@@ -288,6 +291,13 @@ func (d *delivery) review(_ context.Context, folder *results.Folder) (err error)
 func (d *delivery) warnOfChangedUnit(unit uint64, movedTo string) {
 	if d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Warningf("the files of unit %d had changed here and are downloaded again; the changed ones are in %s", unit, movedTo))
+	}
+}
+
+func (d *delivery) warnOfSuperseded(units []uint64) {
+	if len(units) > 0 && d.hooks.Notify != nil {
+		d.hooks.Notify(notice.Warningf("the output of %s is no longer accepted, although it was printed; the first is unit %d",
+			program.Count(uint64(len(units)), "unit"), units[0]).WithHint("run gridctl results for this job again, to get the accepted output"))
 	}
 }
 

@@ -27,8 +27,6 @@ const (
 	packSpace = 256 << 20
 	// parallelUnits is how many units are delivered at the same time. Most of that time goes into creating files.
 	parallelUnits = 4
-	// notFetchedReason is in the row of an accepted unit until its download has ended.
-	notFetchedReason = "not fetched"
 )
 
 // Receiver receives the results of one call of Fetch. Only Put is required.
@@ -41,7 +39,14 @@ type Receiver struct {
 	WantsFailure func(unit uint64, status ledger.Status) bool
 	// Fallback is a results folder of the job that supplies the outcomes which no peer does, even without their reports.
 	Fallback *results.Folder
+	// DefersUnconfirmed leaves a unit open if only Fallback has its result, because the grid may still accept another one.
+	DefersUnconfirmed bool
 }
+
+// refusedError is an error of Receiver.Put.
+type refusedError struct{ error }
+
+func (e refusedError) Unwrap() error { return e.error }
 
 // AllFailures is a Receiver.WantsFailure.
 func AllFailures(uint64, ledger.Status) bool { return true }
@@ -55,7 +60,7 @@ type fetcher struct {
 	rows  []results.Row
 	tried map[int][]ledger.ReportRef // the reports whose pack did not supply a unit
 
-	sealed  bool         // the job
+	ended   string       // see Job.Ended
 	voided  []jobs.KeyID // see gridclient.Client.Voided
 	rulings Rulings
 
@@ -74,7 +79,7 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 	f := &fetcher{
 		Window: w, job: j, to: to, rows: make([]results.Row, len(w.Units)), tried: map[int][]ledger.ReportRef{}, lineages: lineages{},
 		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
-		sealed: j.Ended() == gridclient.StateSealed, voided: j.client.Voided(), rulings: j.Rulings(),
+		ended: j.Ended(), voided: j.client.Voided(), rulings: j.Rulings(),
 	}
 	var wanted []int
 	var err error
@@ -159,13 +164,13 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		if u.Status != ledger.Open {
 			*row = row.WithFailure(u.Failure)
 		}
-		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
+		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status) && !f.hasIrreplaceableSuccess(i)
 	case !u.From.Pack.IsZero():
-		row.Status, row.Reason = ledger.Open, notFetchedReason
+		row.Status, row.Reason = ledger.Open, "not fetched"
 		return true
 	case u.Status == ledger.Dead:
 		row.Reason = "it did not get done before the job ended"
-	case f.sealed:
+	case f.ended == gridclient.StateSealed:
 		row.Status, row.Reason = ledger.Sealed, sealedReason
 	}
 	return false
@@ -253,7 +258,7 @@ func (f *fetcher) deliver(i int, outcome *record.OutcomeStream, digest jobs.Dige
 		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform, Observation: f.job.observationOf(u, f.key), Stopped: u.Stopped,
 	}
 	if err := f.to.Put(f.number(i), result); err != nil {
-		return err
+		return refusedError{err}
 	}
 	f.rows[i] = results.Row{Unit: f.number(i), Status: u.Status, Digest: digest}.WithFailure(u.Failure)
 	return f.saveForReuse(i, result)
@@ -280,6 +285,7 @@ func (f *fetcher) skip(ctx context.Context, err error, units ...int) error {
 	unfetched := errors.As(err, &gridclient.UnfetchedError{})
 	for _, i := range units {
 		u := &f.Units[i]
+		u.refused = u.refused || errors.As(err, &refusedError{})
 		if u.Unfetched = u.Unfetched || unfetched; !u.Failure.Failed() { // A failure is known without its output.
 			f.rows[i].Reason, f.rows[i].Absence = err.Error(), absenceOf(err)
 		}

@@ -30,9 +30,12 @@ func (f *fetcher) keepSaved(ctx context.Context, i int) error {
 	}
 	// No report of another run may lead to a download, a ruling or a release.
 	*u = Unit{Unit: ledger.Unit{Status: ledger.Accepted}, Place: u.Place, Unconfirmed: true}
+	f.rows[i] = results.Row{Unit: number, Status: ledger.Open}
+	if f.to.DefersUnconfirmed {
+		return nil
+	}
 	if !f.receiverHas(number, saved.Digest) {
 		if err := f.to.Put(number, saved); err != nil {
-			f.rows[i] = results.Row{Unit: number, Status: ledger.Open}
 			return f.skip(ctx, err, i)
 		}
 	}
@@ -43,14 +46,23 @@ func (f *fetcher) keepSaved(ctx context.Context, i int) error {
 // keepSavedIfUnfetched applies keepSaved to the accepted units that were not delivered, except those that the receiver has refused.
 func (f *fetcher) keepSavedIfUnfetched(ctx context.Context) error {
 	for i := range f.Units {
-		u, row := &f.Units[i], f.rows[i]
-		if u.Status == ledger.Accepted && row.Status == ledger.Open && (u.Unfetched || row.Reason == notFetchedReason) {
+		if u := &f.Units[i]; u.Run != nil && u.Status == ledger.Accepted && f.rows[i].Status == ledger.Open && !u.Unconfirmed && !u.refused {
 			if err := f.keepSaved(ctx, i); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// hasIrreplaceableSuccess reports whether Receiver.Fallback has an intact success of a unit that cannot run again. Even if keepSaved
+// does not accept it, the output of a failed attempt must not overwrite it.
+func (f *fetcher) hasIrreplaceableSuccess(i int) bool {
+	if f.ended == "" || f.to.Fallback == nil {
+		return false
+	}
+	_, intact := f.to.Fallback.Verified(f.number(i))
+	return intact
 }
 
 // Rulings looks up the rulings of a job and of its retries.

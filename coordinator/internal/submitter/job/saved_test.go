@@ -15,43 +15,49 @@ import (
 func TestOnlyEvidenceOverrulesASavedResult(t *testing.T) {
 	author, other := []jobs.KeyID{{1}}, []jobs.KeyID{{2}}
 	for name, c := range map[string]struct {
-		status               ledger.Status
-		voided               []jobs.KeyID
-		sealed, quorum, want bool
+		status       ledger.Status
+		voided       []jobs.KeyID
+		quorum, want bool
 	}{
-		"no report":                   {status: ledger.Open},
-		"the retry is lost":           {status: ledger.Failed},
-		"a vote is lost":              {status: ledger.Open, quorum: true},
-		"another agent is revoked":    {status: ledger.Open, voided: other},
-		"revoked after the seal":      {status: ledger.Open, voided: author, sealed: true, want: true},
-		"revoked":                     {status: ledger.Open, voided: author, want: true},
-		"revoked and cancelled":       {status: ledger.Dead, voided: author, want: true},
-		"revoked, recomputed, sealed": {status: ledger.Accepted, voided: author, sealed: true, want: true},
-		"a voter may be revoked":      {status: ledger.Open, voided: other, quorum: true, want: true},
-		"a conflict":                  {status: ledger.Conflict, quorum: true, want: true},
+		"no report":                {status: ledger.Open},
+		"the retry is lost":        {status: ledger.Failed},
+		"a vote is lost":           {status: ledger.Open, quorum: true},
+		"another agent is revoked": {status: ledger.Open, voided: other},
+		"revoked":                  {status: ledger.Open, voided: author, want: true},
+		"revoked and cancelled":    {status: ledger.Dead, voided: author, want: true},
+		"revoked and recomputed":   {status: ledger.Accepted, voided: author, want: true},
+		"a voter may be revoked":   {status: ledger.Open, voided: other, quorum: true, want: true},
+		"a conflict":               {status: ledger.Conflict, quorum: true, want: true},
 	} {
 		run := &records.Job{Manifest: &manifest.Manifest{Quorum: 1}}
 		if c.quorum {
 			run.Manifest.Quorum = 2
 		}
-		f, u := &fetcher{sealed: c.sealed, voided: c.voided}, &Unit{Unit: ledger.Unit{Status: c.status}, Place: Place{Run: run}}
+		f, u := &fetcher{voided: c.voided}, &Unit{Unit: ledger.Unit{Status: c.status}, Place: Place{Run: run}}
 		if got := f.isDistrusted(u, author[0]); got != c.want {
 			t.Errorf("%s: distrusted is %t", name, got)
 		}
 	}
 }
 
+// savedFolder returns a complete results folder in which all units have the same outcome.
+func savedFolder(t *testing.T, j *Job, outcome record.Outcome) *results.Folder {
+	t.Helper()
+	folder, err := results.Open(t.TempDir(), j.Label())
+	must(t, err)
+	t.Cleanup(func() { must(t, folder.Close()) })
+	for unit := range j.Units() {
+		must(t, folder.Put(unit, &results.Result{Status: ledger.Accepted, Outcome: outcome}))
+	}
+	must(t, folder.Save())
+	return folder
+}
+
 func TestARulingDecidesWithoutTheReports(t *testing.T) {
 	c := storetest.New(t)
 	j := Of(c.Client, c.AddJob(c.NewManifest(3, 1)), Options{})
-	folder, err := results.Open(t.TempDir(), j.Label())
-	must(t, err)
-	defer folder.Close()
 	saved := record.Outcome{Stdout: []byte("saved")}
-	for unit := range j.Units() {
-		must(t, folder.Put(unit, &results.Result{Status: ledger.Accepted, Outcome: saved}))
-	}
-	must(t, folder.Save())
+	folder := savedFolder(t, j, saved)
 	ruling := record.Ruling{Job: j.ID(), Sequence: 1, Units: []record.RuledUnit{{Unit: 0, Outcome: saved.Digest()}, {Unit: 1, Outcome: jobs.Digest{9}}}}
 	c.AddRecord(record.TypeRuling, ruling.Encode(), c.Identity())
 
@@ -63,6 +69,40 @@ func TestARulingDecidesWithoutTheReports(t *testing.T) {
 		if rows[unit].Status != want {
 			t.Errorf("got %+v, want %s", rows[unit], want)
 		}
+	}
+}
+
+func TestASavedResultGivesWayOnlyToAResultThatCanBeRead(t *testing.T) {
+	saved, other := record.Outcome{Stdout: []byte("saved")}, record.Outcome{Stdout: []byte("other")}
+	sound := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: other.Encode()}})
+	for name, test := range map[string]struct {
+		pack            []byte
+		refuses, defers bool
+		want            jobs.Digest
+	}{
+		"a sound pack":            {pack: sound, want: other.Digest()},
+		"the receiver refuses it": {pack: sound, refuses: true},
+		"a malformed pack":        {pack: []byte("garbage"), want: saved.Digest()},
+		"the receiver waits":      {pack: []byte("garbage"), defers: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := storetest.New(t)
+			run := c.AddJob(c.NewManifest(1, 1))
+			c.AddReport(run, c.Authority.Agent(), c.AddPack(run, test.pack), record.UnitReport{Unit: 0, Outcome: other.Digest()})
+			j := Of(c.Client, run, Options{})
+			folder := savedFolder(t, j, saved)
+			to := Receiver{Put: folder.Put, Has: folder.Verified, Fallback: folder, DefersUnconfirmed: test.defers}
+			if test.refuses {
+				to.Put = func(uint64, *results.Result) error { return jobs.Errorf(jobs.Invalid, "a bad file name") }
+			}
+			w, err := j.Window(0, 1)
+			must(t, err)
+			rows, err := j.Fetch(t.Context(), w, to)
+			must(t, err)
+			if rows[0].Digest != test.want || (rows[0].Status == ledger.Open) != test.want.IsZero() {
+				t.Errorf("got %+v, want the digest %s", rows[0], test.want)
+			}
+		})
 	}
 }
 

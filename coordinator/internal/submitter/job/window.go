@@ -27,8 +27,10 @@ type Unit struct {
 	Place
 	// Unfetched is set by Fetch if no peer supplied the unit's pack. Unlike a fault in the pack's content, that may change.
 	Unfetched bool
-	// Unconfirmed is set by Fetch if it took the result from Receiver.Fallback although no report confirms it.
+	// Unconfirmed is set by Fetch if only Receiver.Fallback has the result, and no report confirms it.
 	Unconfirmed bool
+
+	refused bool // Fetch has read the accepted result, but the receiver cannot store it
 }
 
 // Place is where on the grid a unit is.
