@@ -317,6 +317,8 @@ func (d *delivery) verify(ctx context.Context, _ *results.Folder) (err error) {
 	grid, ok := d.source.(Grid)
 	switch {
 	case !ok || !d.Steps.Verify || !d.Complete():
+	case grid.Job.Ended() == "" && d.Unconfirmed > 0: // A sample could not include them.
+		err = jobs.Errorf(jobs.Unavailable, "the job cannot be verified until the grid has a result of every unit again")
 	case grid.Job.Ended() == "":
 		d.Verification, err = verifyAsWritten(ctx, grid.Job, d.hooks.OnChecks)
 	default: // The job has ended during the wait, so the plan may no longer allow these results.

@@ -51,18 +51,14 @@ func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridEr
 }
 
 // reportUnconfirmed notifies the user of results that only the folder has, and keeps their job from being sealed. Their reports may
-// be missing because of a revocation that has not reached this client, and a seal would prevent the recomputation. A verification
-// could not sample them.
+// be missing because of a revocation that has not reached this client, and a seal would prevent the recomputation.
 func (d *delivery) reportUnconfirmed() error {
-	n := d.UnconfirmedNotice()
-	switch {
-	case d.Unconfirmed == 0:
+	if d.Unconfirmed == 0 {
 		return nil
-	case d.Steps.Seal == SealNow:
+	}
+	n := d.UnconfirmedNotice()
+	if d.Steps.Seal == SealNow {
 		return jobs.Errorf(jobs.Unavailable, "the job cannot be sealed yet: %s", n.Text)
-	case d.Steps.Verify && d.Complete():
-		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the job cannot be verified yet: %s", n.Text),
-			"try again when those units have run again, or use gridctl results with --verify=false")
 	}
 	d.Steps.Seal = SealNever
 	if d.hooks.Notify != nil {
