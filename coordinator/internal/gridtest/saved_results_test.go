@@ -241,6 +241,23 @@ func TestAFailedAttemptOverwritesNoSuccessOfAnEndedJob(t *testing.T) {
 	}
 }
 
+func TestAFailureReplacesTheSuccessOfARevokedAgent(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j, id := newSavedJob(g, ""), g.Agents[0].Node().ID()
+		j.failNewRuns()
+		g.Add(peer.AlwaysOn).Start()
+		g.AwaitPool(2)
+		g.Agents[0].Stop()
+		revoke(g, &gridv1.RevokeRequest{Key: id.String()})
+		time.Sleep(30 * time.Minute)
+		endJob(g, j.Job, record.TypeCancel)
+		_, err := j.deliver(deliver.Options{})
+		if meta := j.files()[filepath.Join(j.home, "results", "units", "000000", "meta.json")]; err != nil || !strings.Contains(meta, "bad luck") {
+			t.Errorf("%v; meta.json is %s", err, meta)
+		}
+	})
+}
+
 func TestFollowingWarnsOfAPrintedResultThatWasRevoked(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {

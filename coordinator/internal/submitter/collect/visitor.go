@@ -98,7 +98,8 @@ func (v *Visitor) Superseded(rows *results.Rows) (units []uint64) {
 		return nil
 	}
 	for seen := range v.visited.All() {
-		if seen.Status == ledger.Accepted && !seen.Digest.IsZero() && rows.At(seen.Unit).Digest != seen.Digest {
+		now := rows.At(seen.Unit)
+		if seen.Status == ledger.Accepted && !seen.Digest.IsZero() && now.Digest != seen.Digest && !now.Unavailable() {
 			units = append(units, seen.Unit)
 		}
 	}

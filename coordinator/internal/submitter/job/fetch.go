@@ -95,7 +95,8 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 			}
 		}
 		present, checkErr := f.presentDigest(i)
-		if err = cmp.Or(err, checkErr); f.startRow(i, present) {
+		keep, keepErr := f.hasIrreplaceableSuccess(i)
+		if err = cmp.Or(err, checkErr, keepErr); f.startRow(i, present) && !keep {
 			wanted = append(wanted, i)
 		}
 	}
@@ -164,7 +165,7 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		if u.Status != ledger.Open {
 			*row = row.WithFailure(u.Failure)
 		}
-		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status) && !f.hasIrreplaceableSuccess(i)
+		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
 	case !u.From.Pack.IsZero():
 		row.Status, row.Reason = ledger.Open, "not fetched"
 		return true

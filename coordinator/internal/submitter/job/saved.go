@@ -22,10 +22,10 @@ func (f *fetcher) keepSaved(ctx context.Context, i int) error {
 		return nil
 	}
 	saved, err := f.to.Fallback.SavedResult(number)
-	if saved == nil || f.isDistrusted(u, saved.Agent) {
+	if saved == nil {
 		return err
 	}
-	if overruled, err := f.rulings.Reject(number, saved.Digest); overruled || err != nil {
+	if rejected, err := f.isRejected(i, saved); rejected || err != nil {
 		return err
 	}
 	// No report of another run may lead to a download, a ruling or a release.
@@ -55,14 +55,26 @@ func (f *fetcher) keepSavedIfUnfetched(ctx context.Context) error {
 	return nil
 }
 
-// hasIrreplaceableSuccess reports whether Receiver.Fallback has an intact success of a unit that cannot run again. Even if keepSaved
-// does not accept it, the output of a failed attempt must not overwrite it.
-func (f *fetcher) hasIrreplaceableSuccess(i int) bool {
-	if f.ended == "" || f.to.Fallback == nil {
-		return false
+// hasIrreplaceableSuccess reports whether Receiver.Fallback has an intact success of a unit that cannot run again, with no evidence
+// against it. Even if units.json does not list it, the output of a failed attempt must not overwrite it.
+func (f *fetcher) hasIrreplaceableSuccess(i int) (bool, error) {
+	if f.ended == "" || f.to.Fallback == nil || !f.Units[i].Failure.Failed() {
+		return false, nil
 	}
-	_, intact := f.to.Fallback.Verified(f.number(i))
-	return intact
+	saved := f.to.Fallback.IntactResult(f.number(i))
+	if saved == nil {
+		return false, nil
+	}
+	rejected, err := f.isRejected(i, saved)
+	return !rejected, err
+}
+
+// isRejected reports whether the grid has evidence against a saved result.
+func (f *fetcher) isRejected(i int, saved *results.Result) (bool, error) {
+	if f.isDistrusted(&f.Units[i], saved.Agent) {
+		return true, nil
+	}
+	return f.rulings.Reject(f.number(i), saved.Digest)
 }
 
 // Rulings looks up the rulings of a job and of its retries.
