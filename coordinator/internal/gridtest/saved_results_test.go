@@ -343,6 +343,25 @@ func TestAnUnreadableFileLeavesACompleteFolderAlone(t *testing.T) {
 	})
 }
 
+func TestAFailedAttemptOverwritesNoUnreadableSuccess(t *testing.T) {
+	if os.Geteuid() <= 0 {
+		t.Skip("file modes do not stop root or Windows from reading")
+	}
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := newSavedJob(g, record.TypeSeal)
+		stdout := filepath.Join(j.home, "results", "units", "000001", "stdout")
+		before := j.files()[stdout]
+		setUpErr := errors.Join(os.Remove(filepath.Join(j.home, "results", "units.json")), os.Chmod(stdout, 0))
+		_, err := j.deliver(deliver.Options{})
+		if err := errors.Join(setUpErr, os.Chmod(stdout, 0o600)); err != nil {
+			g.T.Fatal(err)
+		}
+		if after := j.files()[stdout]; !errors.Is(err, fs.ErrPermission) || after != before {
+			t.Errorf("%v; the output was %q and is %q", err, before, after)
+		}
+	})
+}
+
 // The ruled report may only be on a PC that is off. A new ruling would overwrite results that were already final.
 func TestADownloadKeepsARulingWhoseReportIsMissing(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {

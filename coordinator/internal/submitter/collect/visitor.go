@@ -50,7 +50,7 @@ func (v *Visitor) WantsFailure(_ Round, unit uint64, status ledger.Status) bool 
 	return status != ledger.Open && !v.isVisited(unit)
 }
 
-// WantsUnconfirmed implements Sink. A visit cannot be taken back, so it waits until the unit will not run again.
+// WantsUnconfirmed implements Sink. Each unit is visited only once, so an unconfirmed result waits for the last round.
 func (*Visitor) WantsUnconfirmed(r Round) bool { return r.Last }
 
 // Put implements Sink.

@@ -95,8 +95,11 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 			}
 		}
 		present, checkErr := f.presentDigest(i)
+		if err = cmp.Or(err, checkErr); !f.startRow(i, present) {
+			continue
+		}
 		keep, keepErr := f.hasIrreplaceableSuccess(i)
-		if err = cmp.Or(err, checkErr, keepErr); f.startRow(i, present) && !keep {
+		if err = cmp.Or(err, keepErr); !keep {
 			wanted = append(wanted, i)
 		}
 	}

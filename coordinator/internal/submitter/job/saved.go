@@ -61,9 +61,9 @@ func (f *fetcher) hasIrreplaceableSuccess(i int) (bool, error) {
 	if f.ended == "" || f.to.Fallback == nil || !f.Units[i].Failure.Failed() {
 		return false, nil
 	}
-	saved := f.to.Fallback.IntactResult(f.number(i))
+	saved, err := f.to.Fallback.IntactResult(f.number(i))
 	if saved == nil {
-		return false, nil
+		return false, err
 	}
 	rejected, err := f.isRejected(i, saved)
 	return !rejected, err

@@ -24,8 +24,17 @@ func (f *Folder) SavedResult(unit uint64) (*Result, error) {
 	if err != nil || listed[unit].IsZero() {
 		return nil, err
 	}
+	r, err := f.IntactResult(unit)
+	if r == nil || r.Digest != listed[unit] {
+		return nil, err
+	}
+	return r, nil
+}
+
+// IntactResult returns the success in a unit's folder, or nil, regardless of units.json. A file that exists but cannot be read is an error.
+func (f *Folder) IntactResult(unit uint64) (*Result, error) {
 	r, err := f.readResult(unit)
-	if err != nil || r.Digest != listed[unit] {
+	if err != nil {
 		return nil, errorIfUnreadable(f.UnitDir(unit), err)
 	}
 	return &r, nil

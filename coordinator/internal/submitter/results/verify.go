@@ -39,15 +39,6 @@ func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool
 	return r.Stream, r.Digest, err == nil
 }
 
-// IntactResult is Verified, but returns the whole result or nil.
-func (f *Folder) IntactResult(unit uint64) *Result {
-	r, err := f.readResult(unit)
-	if err != nil {
-		return nil
-	}
-	return &r
-}
-
 func (f *Folder) readResult(unit uint64) (Result, error) {
 	o, meta, err := f.read(unitFolder(unit))
 	if err != nil || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
