@@ -1,14 +1,3 @@
-// Package peer describes the members of a pool, and decides which of them store each shard and blob.
-//
-//	Stewards           the agents that store a shard's records and lease its units
-//	Holders            the agents that store a program, an input or a pack of results
-//	CheckpointHolders  the agents that store a unit's checkpoints
-//	Sources            the peers that a reader asks for a blob
-//
-// All four build on Rank, which is weighted rendezvous hashing. Placement uses only the members' signed metadata and addresses, and
-// no local measurements such as uptime. Peers with the same member list therefore agree without exchanging messages.
-//
-// The packages below this one implement a peer. The coordinator is a peer too, but is never a steward or a holder.
 package peer
 
 import "idlegrid/jobs"

@@ -18,4 +18,23 @@
 // CPU time a day), only when they changed and at most once an hour, or a minute where they are exported. The decisions of
 // the last day and what the processor did are kept in memory only: they tell when the owner was here, and no file has to
 // know that.
+//
+// # What peers see
+//
+// The cores that a PC offers in gossip change at most every ten minutes, so that gossip does not show when the owner came and went
+// (OfferEvery). A PC without cores looks in use (peer.Member.InUse), and can still look so for that long after it has started to work.
+//
+// On a metered network that the policy does not allow, the agent drains, so that it takes no data from others. Its network limit is then
+// the lowest one, 32 KiB/s (blobs.Throttle), at which it still delivers its own results and checkpoints.
+//
+// # When a PC may be woken
+//
+// The WakeTerms forbid waking a machine with a battery, which may be a laptop in a bag. They also forbid it in these cases (terms.go):
+//
+//   - The PC is outside its hours, or its owner does not count as away yet.
+//   - The PC is paused. Peers see the end of that time, so it is rounded up to the next full hour.
+//   - The PC went to sleep within two minutes of the last logout (afterLogout). Windows' Fast Startup announces a shutdown in that way.
+//   - The agent has not been able to see keyboard and mouse for two minutes (maxBlind).
+//
+// Desktops reset their idle time at a resume. On a locked screen, an input within 3 s of a resume therefore does not count (resumeNoise).
 package harvest

@@ -1,4 +1,10 @@
 // Package power keeps a PC awake while it works, sets wake timers, suspends the PC, and reads its power settings.
+//
+// # When a suspend is refused
+//
+// System.Suspend first measures the traffic for 5 s (trafficSample). It returns ErrInUse if a disk moves more than 1 MiB/s, or the network
+// more than 100 KiB/s (maxIdleDiskRate, maxIdleNetworkRate). Those rates are above logging and gossip, and below a backup over a slow
+// uplink. It also returns ErrInUse if another program prevents sleep and, on Linux, if APT installs packages or a shutdown is scheduled.
 package power
 
 import (

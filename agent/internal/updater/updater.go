@@ -10,6 +10,11 @@
 // release is installed, and whether that release stays or the version before it returns.
 //
 // Keep this package small, and import only the standard library, golang.org/x/sys and package release.
+//
+// # Rollbacks
+//
+// The new agent has ten minutes to declare itself healthy (DefaultTimeout). If the rollback then fails, the updater tries four more times
+// (maxRollbacks), after pauses of 1, 2, 4 and 8 minutes.
 package updater
 
 import (

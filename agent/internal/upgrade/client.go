@@ -4,6 +4,22 @@
 //
 // Nothing here protects the machine: the updater verifies everything again. This package verifies a release only to avoid a useless
 // download and to report a refusal early.
+//
+// # The moment of the installation
+//
+// harvest.UpgradeTerms decide whether the owner's state allows a download or an installation. A download that was not allowed continues
+// at the next check-in, within 15 minutes (peer.CheckInEvery), because a prompt one would show when the owner pauses the agent. A machine
+// that needs an upgrade checks every five minutes (preflightEvery) for a hold and for 256 MiB of free space (updater.SpaceToPrepare).
+//
+// When its turn comes, the machine starts no units for up to ten minutes, so that the running ones end (peer.UpgradePrepareTime). If they
+// do not, it gives the turn up, and tries again an hour later (turnBackoff). After a day of that, it asks the units for a checkpoint and
+// stops them (maxWaitForUnits).
+//
+// # Health
+//
+// A new agent is healthy if it has run for 30 s (probation), has reached the coordinator, and fails no self-test that its predecessor
+// passed. If the release is installed by hand after a failed upgrade, the agent repeats those self-tests every five minutes (retestEvery),
+// and reports the failure until they pass.
 package upgrade
 
 import (

@@ -37,6 +37,10 @@
 // (memory.go). The job's later units start with that limit here, unless the unit is an exception among the latest eight. Every run
 // counts against the owner's offer with its own limit. A unit fails only when it exceeds the whole offer.
 //
+// The first limit is the manifest's, by default 1 GiB. The further ones are the offer and its half, quarter and so on, so that units fill
+// the offer without a remainder (memorySteps). A unit gets the lowest of those that is at least 1.5 times the limit that it has exceeded,
+// but no more than the grid's maximum. A machine without an owner offers three quarters of its memory, because a leak must not take it all.
+//
 // # Waiting
 //
 // Units should wait at the steward, where any agent can get them. A leased unit that gets no slot is therefore released after half a

@@ -29,4 +29,44 @@
 //
 // Each blob is a plain file, because the executor opens it by path and it may be larger than memory. Claims are the names of empty
 // files beside the blobs, so no database has to be kept consistent with the folder.
+//
+// # Stalls and substitutes
+//
+// A transfer has stalled when it has waited 20 s for the other end, and less than 32 KiB have moved meanwhile (maxStall, minProgress). No
+// deadline assumes a rate, because a PC's limit can be anything from 32 KiB/s, and changes when the owner returns. The sender of an upload
+// asks the receiver for its progress, because gRPC's buffers hide it. An interrupted upload starts again.
+//
+// A reader asks the next peer as well if one leaves its request unanswered for 2 s (hedgeAfter). Silence in the middle of a download is a
+// stall, after which the download resumes at the next peer.
+//
+// A placement stops counting on a holder after 5 s of silence (nextAfter), or after 20 s and about a minute for each MiB
+// (substituteAfter). If too few holders remain, it asks a substitute as well. Once enough holders have the blob, a slow further replica
+// finishes in the background. A checkpoint's holder gets no such early substitute, and its transfers never continue in the background,
+// because the next checkpoint must not wait for them.
+//
+// # Downloads in a subnet
+//
+// Before the download of a shared file of 64 KiB or more (minTracked) leaves its subnet, it asks a tracker there which agents are fetching
+// the same file, and reads from those (neighbours.go). The file then enters each subnet once, which spares a branch's link but costs a few
+// seconds where the link is fast. A reader waits a minute for one slow predecessor, which may be at fault itself (busyLong), so a very slow
+// link can carry a second copy. It does not wait for a PC that looks in use, so more copies can cross the link while PCs look so.
+//
+// # Chains
+//
+// Client.Forward orders a blob's holders so that the chain enters each subnet once. It sends the copies itself in these cases:
+//
+//   - The blob is smaller than 64 KiB, so that a second hop would cost more than it saves (minForwarded).
+//   - Units wait for the blob, as for a shared file, and none of its holders is always on. A PC's limit counts both directions, so a chain
+//     of PCs is slow. At most two of these copies go to the same remote subnet.
+//   - The pool has no always-on agent and at most 14 PCs, which together take no more than a gigabit link sends (smallPool).
+//
+// A chain skips a holder that takes more than 5 s plus a second for each MiB (nextAfter, fairRate). It cannot tell a slow link from a slow
+// holder, so it waits if the next copy would cross the same link: to an always-on agent, or into another subnet (chain.isGateway).
+//
+// # Checksums
+//
+// A Dir verifies a blob's SHA-256 as it writes it, and keeps a CRC-32C of the same bytes in memory. Later checks for damage use that,
+// because it is many times faster. The scrub, which is due after five days (replica.ScrubAfter), and all checks after a restart use the
+// digest. The CRC finds a disk's accidents, but does not stop a program that can write to the state folder. A packed file and a result are
+// still hashed twice on some peers, because they and their packs have separate digests.
 package blobs

@@ -28,6 +28,18 @@
 // Before the machine sleeps, Node.Suspend leaves the pool but keeps the files open. Node.Resume rejoins under a new boot counter.
 // Package wake keeps the notices of absent PCs, and wakes them.
 //
+// # Archived jobs
+//
+// A returning node first syncs the jobs that are not archived, and can then work. It fetches the archived jobs that it has missed in the
+// background, from one peer at a time and within the owner's network limit (archive.go). Later it compares its archive with one peer every
+// five minutes (archiveEvery).
+//
+// Until it has caught up, a node can get an ended job from another returning PC. It therefore checks each job older than a minute that it
+// learns with several peers at once: three random ones, the coordinator and an always-on agent (informants).
+//
+// An agent whose reports do not match a tally's checksums gives them to the shard's current stewards (late_reports.go). Those add the
+// keepers' reports, and ask the coordinator for a recount.
+//
 // # Revoked keys
 //
 // A node neither calls nor answers a revoked key. The coordinator signs the list of these keys, and sends it to all online peers.

@@ -36,6 +36,23 @@
 // records. A manifest is sent before the records that depend on it. Peers with the same records compute the same status for every
 // unit; see package ledger.
 //
+// # Load
+//
+// A steward is usually a colleague's PC, so its load must not grow with the pool. Downloads and syncs of records share the owner's network
+// limit with blobs, in both directions (pace.go). Reports and long lists of jobs wait for it. Other manifests, cancellations, rulings and
+// controls count against it, but go first. Leases and a worker's new reports do not count.
+//
+// A sync times out only when its peer has sent nothing for 30 s (stallTimeout). A transfer exceeds the limit where it would otherwise fail:
+//
+//   - It sends a batch at least every 3 s, because clients give up after five (maxBatchWait).
+//   - It does not wait in the last 20 s before its caller's deadline (urgentWithin). With the default lease period, that exempts the sync
+//     of a steward that is about to grant leases.
+//   - It delays an incoming message of up to 1 MiB by at most 15 s (maxMessageWait), so it cannot slow a sync below about 70 KiB/s.
+//
+// A busy store commits reports in groups, six times a second (dbfile's commitInterval), and acknowledges them after the commit. A quiet one
+// commits at once. A shard's first 16 reports are often all that a short job has, and never wait for a group (urgentReports). Nor do other
+// records, so a flood of tiny jobs causes more commits.
+//
 // # Listing
 //
 // A store numbers its records as it adds them. A reader asks Service.Pull for the IDs after a cursor, in one shard or in selected
@@ -46,7 +63,11 @@
 // A job that has ended and has a tally is archived. Its records stay where they are on disk, and are indexed there in the transaction
 // that writes them. They leave memory, Store.OwnShards and the scope Unarchived. A Query reads an archived job from disk without
 // keeping it. Methods that need its ledgers or quotas load it, and Store.Trim unloads it. Store.SyncArchive fetches the archived jobs that
-// a peer has missed.
+// a peer has missed. It first compares one checksum for each hour of expiry.
+//
+// Archiving revives no job. Every peer keeps the job's manifest and its seal or cancellation, and a tally alone ends no job. In a sync, a
+// peer that has archived a job sends its end to a peer that still lists it. An archived job that is new to a store is written in one
+// transaction, so it never looks runnable.
 //
 // # Quotas
 //

@@ -114,11 +114,22 @@
 // The steward passes both lessons on with new leases. A bundle that is too large for one agent is reserved for larger ones that have
 // asked about the shard within a day, and its failure on the smaller agent is excused. An older agent counts as the smallest.
 //
+// Such a bundle waits for at most a day, which outlasts a working day of the larger PC's owner (awaitLargerAgents). A bundle that needs
+// more than an agent gives the job's other units comes last on that agent. One agent after another would otherwise leave slots empty for it.
+//
 // # Runaways and restarts
 //
 // The steward times long units by their lessees' heartbeats, because a killed agent reports nothing, and older agents report no progress
 // (runlog.go). From those times it counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It
 // copies the times to the other stewards once a minute (runlog_share.go).
+//
+// The times are only in memory, so they start from zero if all three stewards go off together. They include the owner's short visits,
+// because a frozen unit keeps its lease. A runaway must therefore have run for longer than such a lease lasts (maxFrozen). Copies, retries
+// of failed units, and losses of less than a minute (minTimed) do not count as restarts.
+//
+// Heartbeats describe whole bundles, and a finished unit waits up to two minutes for the rest of its bundle (MaxReportWait). A unit
+// is therefore listed as running only if it is its bundle's only open unit, or has been the first one for three minutes (unfinished.go).
+// That can be five minutes after its start.
 //
 // If the job states no timeout, the copies of a unit end once it has run that long on two agents, and no PC is woken for a
 // runaway (endless.go). Before the first success a loop looks like any long unit, so it wakes as many PCs.

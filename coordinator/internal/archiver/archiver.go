@@ -1,4 +1,17 @@
 // Package archiver signs the tallies of ended jobs, which lets all peers archive them. deploy/docs/design.md has the design.
+//
+// # Tallies
+//
+// A minute after a job is sealed or cancelled, so that its last reports have arrived (archiveAfter), the archiver asks the stewards of each
+// shard to count their reports. Most of them must agree, so that no steward that lies or lags decides alone. Otherwise it tries again after
+// a pause that doubles from 20 s to ten minutes (roundEvery, maxRetryAfter).
+//
+// For each shard, the tally has the CPU time by hour, a checksum of each author's reports, and the stewards that agreed. Those are its
+// keepers, which readers ask for the reports. If none of them is always on, an always-on agent becomes a keeper too, so that the reports
+// stay readable at night. The accounts and gridctl status use the tally, and any agent can give all tallies to a restored coordinator.
+//
+// A steward that gets late reports asks for a recount, which replaces a shard's count only if it has more reports. A revocation causes no
+// recount. Packages records and node describe how peers store and sync archived jobs.
 package archiver
 
 import (

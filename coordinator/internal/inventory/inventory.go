@@ -1,5 +1,3 @@
-// Package inventory keeps the coordinator's list of enrolled machines. It does not store when a machine was on or
-// whether its owner was present.
 package inventory
 
 import (

@@ -5,7 +5,7 @@
 // whole rounds, looking back about two minutes and at least 60 units where possible.
 //
 // Measuring starts when a unit is first seen to finish. That leaves out installation, reused results and earlier work. Time in
-// which no unit runs does not count.
+// which no unit runs does not count. The estimate assumes that the same PCs stay available.
 //
 // There is no estimate:
 //   - until a further round has finished, with at least 3 units and 5 seconds. A job whose units all run at once never gets one;

@@ -5,6 +5,14 @@
 //
 // The coordinator cannot verify a release, and machines do not trust it to. It only limits how many machines a faulty release
 // reaches, and how often it sends each package itself.
+//
+// # Stages
+//
+// Each platform has its own stages, because a good deb proves nothing about the MSI. The first stage is 2 % of its machines, at least one
+// and at most five (turnLimit, maxFirstStage). When all of those are healthy, each success allows two turns at a time. The limit is 10 % of
+// the machines, so that most stewards and holders stay online.
+//
+// The rollout halts when a machine fails, or has not reported 30 minutes after its turn to install (reportTimeout).
 package rollout
 
 import (

@@ -1,5 +1,19 @@
 // Package timing decides what users are told about a job's long and restarted units. gridctl, the web UI and the Python package all
 // use its notices. The stewards measure the times, and decide which units are runaways.
+//
+// # Notices
+//
+// Report.Notices gives an ordinary job no notice. The kinds and their thresholds are:
+//
+//   - Runaway: a unit has run for over 15 minutes, and four times as long as the slowest success (steward.RunawayAfter).
+//   - Long: the same, while such units outnumber the successes. That is normal at the start of a job with long units.
+//   - Restarts: restarts have lost 30 minutes and 5 % of the useful CPU time (minLostSeconds, minLostShare), or an open unit has
+//     restarted three times (manyRestarts).
+//   - Sleep: restarts have lost an hour (minLostToSuggestKeepAwake), and some of the job's PCs lack the policy key keep_awake.
+//   - Memory: units that fit only the larger PCs have waited for two minutes (the steward's bundlesAwaitingMemory).
+//
+// A waiting command repeats a notice when its time or count has quadrupled (repeatFactor). It also names further runaways once the named
+// ones have ended, at most five times (maxRenewals).
 package timing
 
 import (

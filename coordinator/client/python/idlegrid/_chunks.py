@@ -2,6 +2,12 @@
 
 Short work is submitted a few waves at a time, in units that return early if the estimate was wrong. That needs this process.
 Long work is unattended: all its calls are submitted, in units that finish while this computer sleeps.
+
+An unattended unit starts no call after an hour (UNATTENDED_SECONDS) or half of the timeout, which bounds the work that a restart loses.
+Only this process can submit the remaining calls of such a unit, or of one that has crashed, so they wait until the computer wakes.
+
+A named map is one job, with a unit for each call. Above 10,000 calls (MAX_JOB_UNITS) they share units, which start no call after half of
+the timeout. If the script has ended by then, the remaining calls wait until it runs again.
 """
 
 import math

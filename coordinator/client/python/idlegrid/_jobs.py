@@ -3,6 +3,13 @@
 A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs,
 and to each call at most once for being too long and once for being too short.
 Ages are measured on the wall clock, because a job keeps running while this computer sleeps.
+
+A job is overdue 20 s after its units should have ended (OVERDUE_SECONDS), and is young for five minutes (MAX_REPLACED_AGE_SECONDS).
+
+A job of measured, short calls is short-lived: it expires after a day instead of the default 21. Such jobs have a limit of their own at
+the coordinator, which lets a loop have many rounds. A call that is still unfinished after that day restarts in a new job. A job is not
+short-lived if it is a named map's, if its calls are long or overdue, or if they are unmeasured, as in an executor's first round. Neither
+is it with a stated timeout above six hours, which shows that the caller expects long calls (LONG_TIMEOUT_SECONDS in _scheduler.py).
 """
 
 import functools

@@ -1,4 +1,12 @@
-"""Remembers the trial runs of functions, so that later rounds of the same function need none."""
+"""Remembers the trial runs of functions, so that later rounds of the same function need none.
+
+Only a function's first round gets trial runs, because they delay a round by seconds. That round is a map, or a loop of submit calls,
+which counts as one round while its last call is unfinished, for up to 30 trial runs (MAX_FIRST_ROUND_TRIALS). Files that only later
+rounds need can therefore go unnoticed.
+
+A round does not count if all its observed calls raised exceptions, because those may not have reached their files. A function is
+observed once more if a file that it looked for has appeared since (Unsent.need_trials). Each executor makes its own trial runs.
+"""
 
 import weakref
 from collections.abc import Collection, Mapping
