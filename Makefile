@@ -120,6 +120,11 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 	fi
 	deploy/grafana/check/check.sh
 
+.PHONY: manual
+manual: ## generate the manual's tables of keys, defaults and metrics from the code
+	@# Several packages write to the same page, so they run one at a time.
+	UPDATE_MANUAL=1 $(GO) test -p 1 -count 1 -run '^TestManualHas' $$(git grep -l --untracked '^func TestManualHas' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||')
+
 .PHONY: dashboards dashboard-pictures renderer-test
 dashboards: ## generate the Grafana dashboards from deploy/grafana/generate
 	$(GO) run ./deploy/grafana/generate deploy/grafana/dashboards

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"bytes"
 	"context"
-	"flag"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -20,10 +19,9 @@ import (
 	"idlegrid/agent/program/exporter/exportertest"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manualtest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-var update = flag.Bool("update", false, "rewrite the table in deploy/docs/monitor.md")
 
 // open returns a new grid's coordinator, which does not run.
 func open(t *testing.T) *Coordinator {
@@ -53,8 +51,8 @@ func open(t *testing.T) *Coordinator {
 	return c
 }
 
-// TestDocumented is about what the accounts show after their first look, too.
-func TestDocumented(t *testing.T) {
+// The table includes the metrics that the accounts have only after their first poll.
+func TestManualHasTheMetrics(t *testing.T) {
 	book, err := accounts.New(accounts.Options{
 		Path: filepath.Join(t.TempDir(), accounts.File), Owner: func(jobs.KeyID) string { return "" }, Submitters: true, Log: slog.New(slog.DiscardHandler),
 	})
@@ -72,7 +70,7 @@ func TestDocumented(t *testing.T) {
 	})
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(book, book.Recent())
-	exportertest.Documented(t, prometheus.Gatherers{open(t).metrics, registry}, "coordinator", "../deploy/docs/monitor.md", *update)
+	exportertest.Documented(t, prometheus.Gatherers{open(t).metrics, registry}, "coordinator", "../deploy/docs/monitor.md", manualtest.Updating())
 }
 
 // values returns what the page has of a metric, by the values of its labels.

@@ -53,7 +53,7 @@ func mayRevokeOnLeaving(who identity.Caller, live []records.Job, revoked int) er
 	var why string
 	switch {
 	case slices.ContainsFunc(live, func(j records.Job) bool { return j.Manifest.Submitter == who.ID }):
-		why = "that would end its live jobs"
+		why = "that would end its unsealed jobs"
 	case revoked >= maxRevokedByLeaving:
 		why = "the list of revoked keys is too long"
 	default:

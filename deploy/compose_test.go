@@ -129,7 +129,7 @@ func TestScrape(t *testing.T) {
 	if coordinator.JobName != "idlegrid-coordinator" || agents.JobName != "idlegrid-agents" || len(agents.FileSDConfigs) != 1 {
 		t.Errorf("%+v", c)
 	}
-	docs := string(read(t, "docs/monitor.md"))
+	docs := string(read(t, "docs/guide/dashboards.md"))
 	if len(coordinator.StaticConfigs) != 1 || !strings.Contains(docs, "gridcoordinator run --metrics "+coordinator.StaticConfigs[0].Targets[0]+"\n") {
 		t.Errorf("the docs have the coordinator elsewhere than at %v", coordinator.StaticConfigs)
 	}

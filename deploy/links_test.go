@@ -1,6 +1,8 @@
 package deploy_test
 
 import (
+	"bytes"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,16 +27,23 @@ func brokenLinks(t *testing.T, page string) (broken []string) {
 		if strings.Contains(link[1], "://") {
 			continue
 		}
-		name, anchor, _ := strings.Cut(link[1], "#")
-		target := page
-		if name != "" {
-			target = filepath.Join(filepath.Dir(page), name)
-		}
-		if _, err := os.Stat(target); err != nil || anchor != "" && !slices.Contains(anchors(t, target), anchor) {
+		if !targetExists(t, page, link[1]) {
 			broken = append(broken, link[1])
 		}
 	}
 	return broken
+}
+
+// targetExists reports whether a relative link of a page leads to a file, and to a heading if it names one.
+func targetExists(t *testing.T, page, link string) bool {
+	t.Helper()
+	name, anchor, _ := strings.Cut(link, "#")
+	target := page
+	if name != "" {
+		target = filepath.Join(filepath.Dir(page), name)
+	}
+	_, err := os.Stat(target)
+	return err == nil && (anchor == "" || slices.Contains(anchors(t, target), anchor))
 }
 
 func anchors(t *testing.T, page string) (list []string) {
@@ -56,7 +65,7 @@ func prose(t *testing.T, page string) string {
 }
 
 func TestManualLinks(t *testing.T) {
-	for _, pattern := range []string{"../README.md", "docs/*.md", "../proto/*.md", "../jobs/examples/README.md", "../jobs/examples/*/README.md"} {
+	for _, pattern := range []string{"../README.md", "docs/*.md", "docs/guide/*.md", "../proto/*.md", "../jobs/examples/README.md", "../jobs/examples/*/README.md"} {
 		pages, err := filepath.Glob(pattern)
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("%s matches no page: %v", pattern, err)
@@ -65,6 +74,64 @@ func TestManualLinks(t *testing.T) {
 			if broken := brokenLinks(t, page); len(broken) > 0 {
 				t.Errorf("%s links to missing files or headings: %q", page, broken)
 			}
+		}
+	}
+}
+
+// Installed programs, alerts and dashboards cannot be changed, so the pages and headings that they name must stay.
+func TestPagesThatReleasesName(t *testing.T) {
+	links := []string{
+		"install.md#enabling-native-programs", "install.md#web-ui", "windows.md#native-jobs-experimental",
+		"programs.md#checkpoints", "programs.md#webassembly",
+		"monitor.md#reading-harvest", "monitor.md#energy-and-money", "monitor.md#metrics", "operate.md#alerts",
+	}
+	for alert := range strings.FieldsSeq(`BlobsBelowTarget BlobsWithoutCopy CertificateEnds CoordinatorGone DiskLow FewAlwaysOnAgents
+		GoodputLow JobTableFilling NothingHarvested OwnersDisturbed PCsGone QuotaReached StewardsSilent UpgradeHalted`) {
+		links = append(links, "operate.md#idlegrid"+strings.ToLower(alert))
+	}
+	for _, link := range links {
+		if !targetExists(t, "docs/README.md", link) {
+			t.Errorf("a release names %s, which does not exist", link)
+		}
+	}
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := prose(t, "docs/README.md")
+	for _, pattern := range []string{"*.md", "guide/*.md"} {
+		pages, err := fs.Glob(os.DirFS("docs"), pattern)
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("%s matches no page: %v", pattern, err)
+		}
+		for _, page := range pages {
+			if page != "README.md" && !strings.Contains(index, "]("+page+")") {
+				t.Errorf("docs/README.md does not link to %s", page)
+			}
+		}
+	}
+}
+
+// Details belong in the reference or in a package comment, as develop.md explains.
+func TestGuideIsShort(t *testing.T) {
+	for _, c := range []struct {
+		pages    []string
+		maxWords int
+	}{
+		{[]string{"first-job", "software", "larger-jobs", "long-units", "use-results", "python-calls"}, 6000},
+		{[]string{"*"}, 16000},
+	} {
+		words := 0
+		for _, name := range c.pages {
+			pages, err := filepath.Glob("docs/guide/" + name + ".md")
+			if err != nil || len(pages) == 0 {
+				t.Fatalf("%s matches no page: %v", name, err)
+			}
+			for _, page := range pages {
+				words += len(bytes.Fields(read(t, page)))
+			}
+		}
+		if words > c.maxWords {
+			t.Errorf("the guide's pages %q have %d words, expected at most %d", c.pages, words, c.maxWords)
 		}
 	}
 }

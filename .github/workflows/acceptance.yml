@@ -1,4 +1,4 @@
-# Installs the packages on real systems with gridaccept: see deploy/docs/pilot.md.
+# Installs the packages on real systems with gridaccept: see deploy/docs/systems.md.
 name: Acceptance
 
 on:

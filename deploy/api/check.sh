@@ -28,6 +28,7 @@ accepted=(
   '- \./jobs/backoff\..*'
   '- \./jobs/boltheader\..*'
   '- \./jobs/eviction\..*'
+  '- \./jobs/manualtest\..*'
   '- \./jobs/tools\..*'
 )
 

@@ -1,4 +1,4 @@
-# Prometheus for a grid: what deploy/docs/monitor.md sets up. Paths are relative to this file.
+# Prometheus for a grid: what deploy/docs/guide/dashboards.md sets up. Paths are relative to this file.
 global:
   scrape_interval: 15s
   evaluation_interval: 1m

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs in the two containers of systemd.sh that follow deploy/docs/pilot.md word for word.
+# Runs in the two containers of systemd.sh that follow deploy/docs/guide/pilot.md word for word.
 #
 # usage: pilot.sh server|pc
 role=$1

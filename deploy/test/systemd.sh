@@ -3,7 +3,7 @@
 # except the folder with the containers' system, which is kept for the next run. The parts are:
 #
 #   services     inside.sh: install, run, kill, stop, upgrade and remove the services
-#   pilot        pilot.sh: the commands of deploy/docs/pilot.md, on a server and a PC
+#   pilot        pilot.sh: the commands of deploy/docs/guide/pilot.md, on a server and a PC
 #   acceptance   gridaccept
 #   upgrade      upgrade.sh: upgrades through the grid, refusals and rollbacks, with the deb
 #   upgrade_rpm  the same with the rpm, without the refusals
@@ -73,7 +73,7 @@ services() {
 }
 
 pilot() {
-  cp deploy/test/pilot.sh deploy/docs/pilot.md "$work"
+  cp deploy/test/pilot.sh deploy/docs/guide/pilot.md "$work"
   local server=idlegrid-server-$$ pc=idlegrid-pc-$$
   for namespace in $server $pc; do
     ip netns add "$namespace"

@@ -3,7 +3,6 @@ package manifest_test
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -27,19 +26,10 @@ func resolvedSchema(t *testing.T) *jsonschema.Resolved {
 	return resolved
 }
 
-func TestSchemaAndReferenceHaveEveryKey(t *testing.T) {
+func TestSchemaHasEveryKey(t *testing.T) {
 	keys := slices.Sorted(slices.Values(manifest.Keys()))
 	if got := slices.Sorted(maps.Keys(resolvedSchema(t).Schema().Properties)); !slices.Equal(got, keys) {
 		t.Errorf("the schema has %q, the parser %q", got, keys)
-	}
-	page, err := os.ReadFile("../../deploy/docs/job-yaml.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, key := range keys {
-		if !strings.Contains(string(page), "`"+key+"`") {
-			t.Errorf("job-yaml.md lacks %s", key)
-		}
 	}
 }
 

@@ -3,7 +3,6 @@ package metrics_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -24,10 +23,9 @@ import (
 	"idlegrid/agent/internal/metrics"
 	"idlegrid/agent/internal/worker"
 	"idlegrid/agent/program/exporter/exportertest"
+	"idlegrid/jobs/manualtest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-var update = flag.Bool("update", false, "rewrite the table in deploy/docs/monitor.md")
 
 // kept is what an agent's state folder has after some days.
 const kept = `{
@@ -76,8 +74,8 @@ func registry(s metrics.Source) *prometheus.Registry {
 	return r
 }
 
-func TestDocumented(t *testing.T) {
-	exportertest.Documented(t, registry(open(t)), "agent", "../../../deploy/docs/monitor.md", *update)
+func TestManualHasTheMetrics(t *testing.T) {
+	exportertest.Documented(t, registry(open(t)), "agent", "../../../deploy/docs/monitor.md", manualtest.Updating())
 }
 
 // TestP9Exported: what the agent measured of promise P9 is what Prometheus gets, bucket by bucket.

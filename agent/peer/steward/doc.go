@@ -132,7 +132,8 @@
 // That can be five minutes after its start.
 //
 // If the job states no timeout, the copies of a unit end once it has run that long on two agents, and no PC is woken for a
-// runaway (endless.go). Before the first success a loop looks like any long unit, so it wakes as many PCs.
+// runaway (endless.go). A PC that wakes by its timer still takes that unit. Before the first success a loop looks like any long unit, so
+// it wakes as many PCs.
 //
 // # A change of stewards
 //

@@ -50,7 +50,7 @@ const configText = `# The coordinator's limits and prices. Read at start.
 # certificate, which it does every week.
 organisation: ""
 
-# Agents in the pool. At most 1000; gossip is measured for 500.
+# No agent can join while this many are online. At most 1000; gossip is measured for 500.
 max_agents: 500
 
 # A PC or person that has not renewed its certificate for this long needs "gridcoordinator approve". From 14d to 3650d.
@@ -73,7 +73,7 @@ max_keep_days: 30
 # Program and inputs of one job together.
 max_job_mib: 10240
 
-# The coordinator's disk space for programs and inputs. One submitter's live jobs may use half of it.
+# The coordinator's disk space for programs and inputs. One submitter may use half of it, not counting sealed and cancelled jobs.
 max_disk_mib: 102400
 
 # The disk space of the audit log. Its oldest events are deleted to stay within it.

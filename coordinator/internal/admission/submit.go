@@ -266,7 +266,7 @@ func (s *Service) allow(p *pending, want map[jobs.Blob]string) error {
 	if took <= most {
 		return nil
 	}
-	return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "program and inputs of this submitter's live jobs would take %s here, at most %s are allowed",
+	return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "program and inputs of this submitter's unsealed jobs would take %s here, at most %s are allowed",
 		program.Bytes(took), program.Bytes(most)),
 		"seal or cancel those that are done with, or ask the operator to raise max_disk_mib in %s: half of it is for one submitter", ConfigFile)
 }

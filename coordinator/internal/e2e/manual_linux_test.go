@@ -23,22 +23,27 @@ func TestManual(t *testing.T) {
 		g.must("gridctl", "login", g.token("--role", "operator"))
 		g.must("gridctl", "group", "add", "finance", g.agents[0].addresses().ID, g.agents[1].addresses().ID, "--submitter", alice)
 	})
-	for _, name := range []string{"submit.md", "job-yaml.md", "results.md"} {
+	for _, name := range []string{"guide/first-job.md", "guide/larger-jobs.md", "guide/use-results.md", "submit.md", "job-yaml.md"} {
 		g.followPage("deploy/docs/"+name, "data")
 	}
 }
 
-// TestManualWithLargePackages is TestManual for the remaining pages. To save space, each has a new grid with one agent.
+// TestManualWithLargePackages is TestManual for the remaining pages. To save space, each subtest has a new grid with one agent.
 func TestManualWithLargePackages(t *testing.T) {
 	testenv.Nightly(t)
 	needMicromamba(t)
 	t.Run("README", func(t *testing.T) { nativeGrid(t, 1).followPage("README.md", ".") })
-	t.Run("programs", func(t *testing.T) { // The page shows gridctl solving.
-		nativeGrid(t, 1).withEmptyPackageCache().followPage("deploy/docs/programs.md", "data")
+	t.Run("programs", func(t *testing.T) {
+		g := nativeGrid(t, 1)
+		for _, name := range []string{"guide/software.md", "guide/long-units.md", "programs.md"} {
+			g.followPage("deploy/docs/"+name, "data")
+		}
 	})
 	t.Run("python", func(t *testing.T) {
-		python := filepath.Dir(pythonWithWheel(t))
-		nativeGrid(t, 1).followPage("deploy/docs/python.md", "data", python)
+		g, python := nativeGrid(t, 1), filepath.Dir(pythonWithWheel(t))
+		for _, name := range []string{"guide/python-calls.md", "python.md"} {
+			g.followPage("deploy/docs/"+name, "data", python)
+		}
 	})
 }
 

@@ -88,7 +88,7 @@ func TestSplitCSVKeepsQuotedLineBreaks(t *testing.T) {
 	}
 }
 
-// The workflow of results.md: the second step must not read the files of inputs that are gone.
+// The workflow of use-results.md: the second step must not read the files of inputs that are gone.
 func TestTwoStepsAfterTheInputsShrink(t *testing.T) {
 	t.Parallel()
 	g := nativeGrid(t, 1)

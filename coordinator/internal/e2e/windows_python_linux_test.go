@@ -78,15 +78,15 @@ func (w wineLaptop) interruptPython(signal syscall.Signal) {
 	})
 }
 
-// runFirstPythonExample takes the script, the command and its output from python.md.
+// runFirstPythonExample takes the script, the command and its output from python-calls.md.
 func (w wineLaptop) runFirstPythonExample() {
-	text, err := os.ReadFile(moduleRoot + "/deploy/docs/python.md")
+	text, err := os.ReadFile(moduleRoot + "/deploy/docs/guide/python-calls.md")
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	page, err := parseManualPage(string(text))
 	if err != nil || len(page.commands) == 0 {
-		w.t.Fatalf("found no commands in python.md: %v", err)
+		w.t.Fatalf("found no commands in python-calls.md: %v", err)
 	}
 	w.copyFolder(filepath.Join(examples, "delays", "data"), w.path("page", "data"))
 	for name, content := range page.files {

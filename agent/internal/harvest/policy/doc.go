@@ -8,7 +8,7 @@
 //	local      policy.yaml in the state folder: whoever administers this one PC
 //	owner      owner.yaml in the state folder: what the owner set, on the page or with the command line
 //
-// deploy/docs/policy.md has all keys, what they do and which preferences of other systems are left out on purpose.
+// deploy/docs/policy.md lists the keys, with their defaults and meanings.
 //
 // It promises: whatever is wrong in a file is told with file, line and column, all at once. A file that is bad changes
 // nothing: the last good policy stands, and where there never was one nothing runs. A value that a lower layer sets for

@@ -466,16 +466,3 @@ func FuzzDecode(f *testing.F) {
 		p.Takes(&manifest.Manifest{Name: "a"})
 	})
 }
-
-// TestDocs: the docs have every key.
-func TestDocs(t *testing.T) {
-	docs, err := os.ReadFile("../../../../deploy/docs/policy.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, k := range keys() {
-		if !strings.Contains(string(docs), k.name) {
-			t.Errorf("deploy/docs/policy.md lacks %s", k.name)
-		}
-	}
-}

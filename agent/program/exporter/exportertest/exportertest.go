@@ -32,7 +32,7 @@ func Documented(t testing.TB, g prometheus.Gatherer, daemon, file string, update
 		return
 	}
 	if !update {
-		t.Errorf("%s has another table of the %s's metrics (go test -update writes it):\n%s", file, daemon, table)
+		t.Errorf("%s has another table of the %s's metrics (make manual writes it):\n%s", file, daemon, table)
 		return
 	}
 	if err := os.WriteFile(file, []byte(want), 0o600); err != nil { //nolint:gosec // The test names its own file.

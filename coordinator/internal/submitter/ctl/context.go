@@ -46,9 +46,9 @@ func newContextRemoveCommand(a *app) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Forget a login",
 		Long: "remove deletes a login's key and certificate from this machine. Its jobs keep running, but only an operator\n" +
-			"can fetch their results; those of confidential jobs are lost. If it has no live jobs, the coordinator revokes the key,\n" +
-			"so that copies of the login stop working; otherwise they work until their certificate expires. Removing the current\n" +
-			"context needs --force.",
+			"can fetch their results; those of confidential jobs are lost. If all its jobs are sealed, cancelled or expired, the\n" +
+			"coordinator revokes the key, so that copies of the login stop working; otherwise they work until their certificate expires.\n" +
+			"Removing the current context needs --force.",
 		Example: "  gridctl context remove work",
 		Args:    exactly("NAME"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.removeContext(cmd.Context(), args[0], force) },
