@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -31,6 +32,16 @@ func inProject(t *testing.T) {
 		"parallel-results-abc234/job.json":                  {},
 		"out/2020/a.txt":                                    {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
 	}))
+}
+
+func TestResultsFoldersDoNotChangeTheJob(t *testing.T) {
+	inProject(t)
+	const line = "cat¦:::¦data/a.csv"
+	want := planOf(t, line, Options{}).Manifest.Folders
+	must(t, os.CopyFS(".", fstest.MapFS{"fit-results/job.json": {}, "fit-results/units/000000/stdout": {}, "own-results/job.json": {}}))
+	if got := planOf(t, line, Options{}).Manifest.Folders; !slices.Equal(got, append(want, "own-results")) {
+		t.Errorf("got the folders %q, expected %q and own-results", got, want)
+	}
 }
 
 // planOf translates a command line, whose arguments are separated by "¦".
