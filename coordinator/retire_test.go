@@ -19,7 +19,7 @@ func TestMayRevokeOnLeaving(t *testing.T) {
 	}{
 		{jobs.KeyID{2}, maxRevokedByLeaving - 1, ""},
 		{jobs.KeyID{2}, maxRevokedByLeaving, "too long"},
-		{jobs.KeyID{1}, 0, "live jobs"},
+		{jobs.KeyID{1}, 0, "unsealed jobs"},
 	} {
 		err := mayRevokeOnLeaving(identity.Caller{ID: test.key}, live, test.revoked)
 		if (err == nil) != (test.refusal == "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
