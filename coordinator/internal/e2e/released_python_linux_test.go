@@ -1,7 +1,7 @@
 package e2e_test
 
 import (
-	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +30,12 @@ func TestUpgradedPythonKeepsANamedMap(t *testing.T) {
 			python := pythonWithWheel(t)
 			g := nativeGridOf(releasedGrid(t, commit, 0), 1)
 			released := g.path("released")
-			mustBash(t, "../../..", fmt.Sprintf("mkdir %[1]q; git archive %[2]s:coordinator/client/python idlegrid | tar -x -C %[1]q", released, commit))
+			// git keeps the user's environment, because it needs safe.directory in a checkout that belongs to another user.
+			unpack := exec.Command("bash", "-c", `mkdir "$1" && git archive "$0:coordinator/client/python" idlegrid | tar -x -C "$1"`, commit, released)
+			unpack.Dir = moduleRoot
+			if out, err := unpack.CombinedOutput(); err != nil {
+				t.Fatalf("unpacking the released package: %v\n%s", err, out)
+			}
 			g.put(g.path("project", "draws.py"), namedMapScript)
 			folder, before, _ := strings.Cut(g.asSubmitter(0, "env", "PYTHONPATH="+released, python, "draws.py").stdout, "\n")
 			if !strings.HasPrefix(folder, released) {
