@@ -17,12 +17,13 @@ func Updating() bool { return os.Getenv("UPDATE_MANUAL") != "" }
 // Check fails the test unless the named part of a page has the given content. If Updating, it rewrites the part instead.
 func Check(t testing.TB, page, name, content string) {
 	t.Helper()
-	if err := checkPart(page, name, content, Updating()); err != nil {
+	if err := CheckPart(page, name, content, Updating()); err != nil {
 		t.Error(err)
 	}
 }
 
-func checkPart(page, name, content string, update bool) error {
+// CheckPart returns an error unless the named part of a page has the given content. With update, it rewrites the part instead.
+func CheckPart(page, name, content string, update bool) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err

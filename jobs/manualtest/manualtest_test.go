@@ -26,7 +26,7 @@ func TestCheckPart(t *testing.T) {
 		if err := os.WriteFile(page, []byte(c.page), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := checkPart(page, "keys", "new\n", c.update); (err == nil) != c.ok {
+		if err := CheckPart(page, "keys", "new\n", c.update); (err == nil) != c.ok {
 			t.Errorf("%s: got the error %v", name, err)
 		}
 		if got, err := os.ReadFile(page); err != nil || string(got) != c.want {

@@ -59,6 +59,8 @@ func labelsOf(f *dto.MetricFamily) string {
 
 // Document returns a text in which a table stands between the marks of a daemon, `<!-- metrics of NAME -->` and
 // `<!-- end -->`, instead of what stood there.
+//
+// Deprecated: Use exportertest.Documented, which checks and updates the file.
 func Document(text, daemon, table string) (string, error) {
 	begin, end := "<!-- metrics of "+daemon+" -->\n", "<!-- end -->\n"
 	before, rest, ok := strings.Cut(text, begin)

@@ -3,6 +3,7 @@ package why_test
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"idlegrid/coordinator/internal/why"
@@ -16,9 +17,9 @@ func TestManualHasTheReasons(t *testing.T) {
 	for _, number := range slices.Sorted(maps.Keys(gridv1.Obstacle_name)) {
 		obstacles.Counts = append(obstacles.Counts, &gridv1.ObstacleCount{Obstacle: gridv1.Obstacle(number), Agents: 1})
 	}
-	rows := [][]string{{"Code", "Reason"}}
-	for _, r := range why.Reasons(&manifest.Manifest{Memory: 4 << 30, Cores: 2, Platforms: []string{"linux-64"}}, obstacles) {
-		rows = append(rows, []string{"`" + r.Code + "`", r.Text})
+	var codes []string
+	for _, r := range why.Reasons(&manifest.Manifest{}, obstacles) {
+		codes = append(codes, "`"+r.Code+"`")
 	}
-	manualtest.Check(t, "../../../deploy/docs/operate.md", "reasons of gridctl why", manualtest.Table(rows))
+	manualtest.Check(t, "../../../deploy/docs/operate.md", "reasons of gridctl why", strings.Join(codes, ", ")+"\n")
 }

@@ -2,7 +2,6 @@
 package exportertest
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"idlegrid/agent/program/exporter"
+	"idlegrid/jobs/manualtest"
 )
 
 // Documented fails the test unless a file has the table of a daemon's metrics as g gathers them; with update it writes
@@ -20,23 +20,8 @@ func Documented(t testing.TB, g prometheus.Gatherer, daemon, file string, update
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := exporter.Document(string(text), daemon, table)
-	if err != nil {
-		t.Fatalf("%s: %v", file, err)
-	}
-	if want == string(text) {
-		return
-	}
-	if !update {
-		t.Errorf("%s has another table of the %s's metrics (make manual writes it):\n%s", file, daemon, table)
-		return
-	}
-	if err := os.WriteFile(file, []byte(want), 0o600); err != nil { //nolint:gosec // The test names its own file.
-		t.Fatal(err)
+	if err := manualtest.CheckPart(file, "metrics of "+daemon, table, update); err != nil {
+		t.Error(err)
 	}
 }
 
