@@ -129,6 +129,8 @@ func (a *app) adviceText(advice jobfile.Advice) string {
 	switch {
 	case advice.Input == "" && advice.Folder == "":
 		return advice.Cause
+	case advice.Input == "" && a.oneLine != nil: // gridctl parallel has no flag for the key folders.
+		return advice.Cause + ": make your program create it"
 	case advice.Input == "":
 		return advice.Cause + ": add it to folders"
 	case a.isAdvised(unsent.Missing{Name: advice.Input}):

@@ -26,3 +26,15 @@ func TestAMissingFileGetsOneRemedy(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAMissingFolderGetsARemedyThatTheJobCanUse(t *testing.T) {
+	advice := jobfile.Advice{Cause: "no folder", Folder: "d"}
+	for want, a := range map[string]*app{
+		"no folder: add it to folders":           {},
+		"no folder: make your program create it": {oneLine: &oneLineJob{}},
+	} {
+		if got := a.adviceText(advice); got != want {
+			t.Errorf("got %q, expected %q", got, want)
+		}
+	}
+}
