@@ -60,7 +60,12 @@ func buildEnvironment() []string { return append(os.Environ(), "CGO_ENABLED=0", 
 
 // goBuild runs go build in the module's folder.
 func goBuild(env []string, args ...string) error {
-	c := exec.Command("go", append([]string{"build"}, args...)...)
+	return runBuildTool(env, "go", append([]string{"build"}, args...)...)
+}
+
+// runBuildTool runs a program in the module's folder. It keeps the user's configuration, which git needs in another user's checkout.
+func runBuildTool(env []string, name string, args ...string) error {
+	c := exec.Command(name, args...)
 	c.Dir = filepath.FromSlash("../../..")
 	c.Env = append(buildEnvironment(), env...)
 	if out, err := c.CombinedOutput(); err != nil {

@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -29,12 +28,9 @@ func TestUpgradedPythonKeepsANamedMap(t *testing.T) {
 		t.Run(commit[:7], func(t *testing.T) {
 			python := pythonWithWheel(t)
 			g := nativeGridOf(releasedGrid(t, commit, 0), 1)
-			released := g.path("released")
-			// git keeps the user's environment, because it needs safe.directory in a checkout that belongs to another user.
-			unpack := exec.Command("bash", "-c", `mkdir "$1" && git archive "$0:coordinator/client/python" idlegrid | tar -x -C "$1"`, commit, released)
-			unpack.Dir = moduleRoot
-			if out, err := unpack.CombinedOutput(); err != nil {
-				t.Fatalf("unpacking the released package: %v\n%s", err, out)
+			released := t.TempDir()
+			if err := unpackFromGit(commit+":coordinator/client/python", released); err != nil {
+				t.Fatal(err)
 			}
 			g.put(g.path("project", "draws.py"), namedMapScript)
 			folder, before, _ := strings.Cut(g.asSubmitter(0, "env", "PYTHONPATH="+released, python, "draws.py").stdout, "\n")

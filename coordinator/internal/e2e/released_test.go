@@ -62,22 +62,27 @@ func buildReleased(commit string) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	archive, built := filepath.Join(source, "source.tar"), filepath.Join(source, "bin")
-	for _, args := range [][]string{
-		{"git", "-C", "../../..", "archive", "-o", archive, commit},
-		{"tar", "-xf", archive, "-C", source},
-		{"go", "-C", source, "build", "-buildvcs=false", "-ldflags=-w", "-o", built + string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."},
-	} {
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Env = buildEnvironment()
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%v: %w\n%s", args, err, out)
-		}
+	if err := unpackFromGit(commit, source); err != nil {
+		return "", err
+	}
+	built := filepath.Join(source, "bin")
+	if err := runBuildTool(nil, "go", "-C", source, "build", "-buildvcs=false", "-ldflags=-w", "-o", built+string(filepath.Separator),
+		"./agent/cmd/...", "./coordinator/cmd/..."); err != nil {
+		return "", err
 	}
 	if err := os.Rename(built, programs); err != nil && !os.IsExist(err) { // another run may have been faster
 		return "", err
 	}
 	return programs, nil
+}
+
+// unpackFromGit writes the files of a commit, or of "COMMIT:FOLDER", into an existing folder with an absolute path.
+func unpackFromGit(tree, dir string) error {
+	archive := filepath.Join(dir, "source.tar")
+	if err := runBuildTool(nil, "git", "archive", "-o", archive, tree); err != nil {
+		return err
+	}
+	return runBuildTool(nil, "tar", "-xf", archive, "-C", dir)
 }
 
 // releasedPrograms returns the folder of a release's programs. A test that needs any but the oldest or the newest release runs
