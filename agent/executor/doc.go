@@ -42,7 +42,7 @@
 // trial runs take less than ten seconds in total. A trial run that mostly waits ends 3 s after that time (jobs.TrialWait).
 //
 // A unit gets no trial run if its failure will be retried, or if its sandbox has ended with it. That happens after a timeout, and if the
-// unit leaves System V IPC objects behind. Package sandbox describes what a trial run records.
+// unit leaves System V IPC objects behind. Package sandbox describes the record of a trial run.
 //
 // # WebAssembly checkpoints
 //

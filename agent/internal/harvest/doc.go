@@ -19,7 +19,7 @@
 // the last day and what the processor did are kept in memory only: they tell when the owner was here, and no file has to
 // know that.
 //
-// # What peers see
+// # Offers and metered networks
 //
 // The cores that a PC offers in gossip change at most every ten minutes, so that gossip does not show when the owner came and went
 // (OfferEvery). A PC without cores looks in use (peer.Member.InUse), and can still look so for that long after it has started to work.

@@ -1,17 +1,16 @@
 // Package rpc carries calls and gossip streams between peers: one TCP port, TLS first, then gRPC or gossip by
-// ALPN. It turns error kinds into status codes and back, and holds the one table of who may call what.
+// ALPN. It turns error kinds into status codes and back, and has the one table of the methods that each role may call.
 //
 //	           ┌ Listener: accept, TLS handshake, caps ┐        "h2"  ┌ grpc.Server: recover, ToStatus ┐
 //	TCP port ──┤                                       ├──────────────┤                                ├─ handler: Allow(ctx, method)
 //	           └───────────────────────────────────────┘  └ gossip ─── chan net.Conn                   ┘
 //
-// What it promises: a handler sees the caller that the TLS handshake proved, and the table denies whatever it
-// does not list. What a stranger can make a peer hold is bounded: connections by address and in all, and
-// handshakes by number and time. Callers see errors of package jobs only.
+// A handler sees the caller that the TLS handshake authenticated, and the table denies every call that it does not list. An
+// unauthenticated client can use only bounded resources: connections are limited for each address and in total, and handshakes in
+// number and duration. Callers see only errors of package jobs.
 //
-// What it does not do: authorise by itself. Interceptors see the path that the client wrote, and have been
-// fooled by that; so each handler asks Allow with its own name. Whether a job is the caller's own is the
-// handler's to know.
+// The package does not authorise calls by itself. An interceptor sees the path that the client wrote, which can mislead it, so each
+// handler calls Allow with its own name. The handler also checks whether a job belongs to the caller.
 //
 // # Busy and silent peers
 //

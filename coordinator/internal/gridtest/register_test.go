@@ -142,7 +142,7 @@ func TestResigningEndsNoJob(t *testing.T) {
 		j, idle := g.Submit(4), g.NewUser(peer.Submitter, "bob")
 		for range 2 {
 			if err := resign(g.User); err == nil || !strings.Contains(err.Error(), "unsealed jobs") {
-				t.Errorf("with a live job: %v", err)
+				t.Errorf("with an unsealed job: %v", err)
 			}
 		}
 		expectAudited(g, audit.Filter{Kinds: []audit.Kind{audit.Leave}}, "leave alice")

@@ -16,7 +16,7 @@
 // # The record of a trial run
 //
 // A trial run records the missing paths that the unit looks for in its own folders, and the folders that it lists (lookups_linux.go). It
-// leaves out what is probably not an input:
+// leaves out the paths that are probably not inputs:
 //
 //   - a path that the unit only checks for and then writes, or deletes before it tries to read it;
 //   - a .log or .lock file to which the unit appends;

@@ -1,4 +1,4 @@
-// Package unsent finds what a job's units will lack, compared with a run in the submitter's folder and shell.
+// Package unsent finds the files and variables that a job's units will lack, compared with a run in the submitter's folder and shell.
 //
 // A unit sees only the files and variables that are sent, and many programs fall back to a default instead of failing without
 // them. Before a job runs, Find searches its commands and scripts for variables and literal names. It cannot see a name that a
