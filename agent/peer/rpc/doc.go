@@ -5,12 +5,12 @@
 //	TCP port ──┤                                       ├──────────────┤                                ├─ handler: Allow(ctx, method)
 //	           └───────────────────────────────────────┘  └ gossip ─── chan net.Conn                   ┘
 //
-// A handler sees the caller that the TLS handshake authenticated, and the table denies every call that it does not list. An
-// unauthenticated client can use only bounded resources: connections are limited for each address and in total, and handshakes in
+// A handler sees the caller's identity from the TLS handshake, and the table denies every call that it does not list. A client without
+// a valid certificate can use only bounded resources: connections are limited for each address and in total, and handshakes in
 // number and duration. Callers see only errors of package jobs.
 //
-// The package does not authorise calls by itself. An interceptor sees the path that the client wrote, which can mislead it, so each
-// handler calls Allow with its own name. The handler also checks whether a job belongs to the caller.
+// The package does not authorise calls by itself. The client writes the path that an interceptor sees, so that path cannot be trusted, and
+// each handler calls Allow with its own name. The handler also checks whether a job belongs to the caller.
 //
 // # Busy and silent peers
 //

@@ -76,7 +76,7 @@ func buildReleased(commit string) (string, error) {
 	return programs, nil
 }
 
-// unpackFromGit writes the files of a commit, or of "COMMIT:FOLDER", into an existing folder with an absolute path.
+// unpackFromGit writes the files of a commit, or of "COMMIT:FOLDER", into dir, which must exist and be an absolute path.
 func unpackFromGit(tree, dir string) error {
 	archive := filepath.Join(dir, "source.tar")
 	if err := runBuildTool(nil, "git", "archive", "-o", archive, tree); err != nil {
