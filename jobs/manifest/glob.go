@@ -108,7 +108,7 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 	case !e.IsDir(): // Links may form a cycle.
 		g.links = append(g.links, name)
 	case isTemporary(name): // It gets no note, because it may hold this command's own standard input.
-	case HoldsResults(g.fsys, name) || (name == "units" || name == "combined") && HoldsResults(g.fsys, "."):
+	case holdsResults(g.fsys, name) || (name == "units" || name == "combined") && holdsResults(g.fsys, "."):
 		g.results = append(g.results, name)
 	default:
 		return g.expand(name, segments)
@@ -122,8 +122,8 @@ const TemporaryResultsPrefix = "parallel-results-gridctl-"
 
 func isTemporary(dir string) bool { return strings.HasPrefix(path.Base(dir), TemporaryResultsPrefix) }
 
-// HoldsResults reports whether a folder is a results folder of gridctl. Earlier results are no inputs unless they are named.
-func HoldsResults(fsys fs.FS, dir string) bool {
+// holdsResults reports whether a folder is a results folder of gridctl. Earlier results are no inputs unless they are named.
+func holdsResults(fsys fs.FS, dir string) bool {
 	if isTemporary(dir) { // Another command may be creating or deleting it.
 		return true
 	}

@@ -116,7 +116,7 @@ func (d *folder) findEmptyFolders(dir string, enter func(string) bool, depth int
 	}
 	for _, e := range entries {
 		switch name := path.Join(dir, e.Name()); {
-		case !e.IsDir() || !isVisible(e) || HoldsResults(d.root.FS(), name):
+		case !e.IsDir() || !isVisible(e) || holdsResults(d.root.FS(), name):
 		case d.isEmptyFolder(name):
 			empty = append(empty, name)
 		case depth > 1 && enter(name):

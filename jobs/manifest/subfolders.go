@@ -27,7 +27,7 @@ func (d *folder) globFolders(pattern string) (folders, results []string, err err
 				return nil, nil, err
 			}
 			for _, name := range children {
-				if isGlob(segment) && HoldsResults(d.root.FS(), name) {
+				if isGlob(segment) && holdsResults(d.root.FS(), name) {
 					results = append(results, name)
 				} else {
 					folders = append(folders, name)

@@ -27,8 +27,7 @@ const (
 var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 
 // findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
-// the project exist too, so that units can write into them as a direct run does. Results folders are left out, because a new folder makes
-// all units run again despite --reuse.
+// the project exist too, so that units can write into them as a direct run does.
 func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err error) {
 	var implied []word
 	for _, w := range words {
@@ -70,16 +69,12 @@ func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err
 	}
 	entries, err := os.ReadDir(".")
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !isResultsFolder(e.Name()) {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), resultsPrefix) {
 			folders = append(folders, e.Name())
 		}
 	}
 	slices.Sort(inputs)
 	return withoutCovered(slices.Compact(inputs), nil), firstDistinct(folders, maxFolders), err
-}
-
-func isResultsFolder(name string) bool {
-	return strings.HasPrefix(name, resultsPrefix) || manifest.HoldsResults(os.DirFS("."), name)
 }
 
 // inputsFor returns the entries of inputs for a word, whose texts in the units are names.

@@ -34,13 +34,12 @@ func inProject(t *testing.T) {
 	}))
 }
 
-func TestResultsFoldersDoNotChangeTheJob(t *testing.T) {
+// The user may have chosen a folder of the project for a job's results. Without it, a script that ignores a failed write would lose files.
+func TestUnitsCanWriteIntoAResultsFolder(t *testing.T) {
 	inProject(t)
-	const line = "cat¦:::¦data/a.csv"
-	want := planOf(t, line, Options{}).Manifest.Folders
-	must(t, os.CopyFS(".", fstest.MapFS{"fit-results/job.json": {}, "fit-results/units/000000/stdout": {}, "own-results/job.json": {}}))
-	if got := planOf(t, line, Options{}).Manifest.Folders; !slices.Equal(got, append(want, "own-results")) {
-		t.Errorf("got the folders %q, expected %q and own-results", got, want)
+	must(t, os.CopyFS(".", fstest.MapFS{"fit-results/job.json": {}, "fit-results/units/000000/stdout": {}}))
+	if got := planOf(t, "cat¦:::¦data/a.csv", Options{}).Manifest.Folders; !slices.Contains(got, "fit-results") {
+		t.Errorf("the folders %q lack fit-results", got)
 	}
 }
 
