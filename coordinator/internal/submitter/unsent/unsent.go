@@ -53,6 +53,7 @@ const (
 	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
 	Private   Kind = "private"   // a file that only a PC has named, and that is hidden or named like a credential
 	Block     Kind = "block"     // a block of a split file, which is only standard input
+	Folder    Kind = "folder"    // a folder into which a unit could not write, because the unit lacks it
 )
 
 // Missing is one thing that units lack.
