@@ -1,0 +1,143 @@
+package folders
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// treeOf returns a tree with some files, and with the empty folders whose names end in a slash.
+func treeOf(names string) fstest.MapFS {
+	tree := fstest.MapFS{}
+	for name := range strings.SplitSeq(names, "|") {
+		if dir, isFolder := strings.CutSuffix(name, "/"); isFolder {
+			tree[dir] = &fstest.MapFile{Mode: fs.ModeDir}
+		} else {
+			tree[name] = &fstest.MapFile{}
+		}
+	}
+	return tree
+}
+
+func pathsOf(s Selection) (paths []string) {
+	for _, f := range s.Folders {
+		paths = append(paths, f.Path)
+	}
+	return paths
+}
+
+func TestSelect(t *testing.T) {
+	const project = "figures/a.svg|empty/|res/a/1.txt|res/b/|hr/smith/cv.txt|src/main.py|src/lib/x.py|my plots/old/1.png|.cache/deep/x|" +
+		"__pycache__/x.pyc|.git/objects/aa/|venv/pyvenv.cfg|venv/lib/|fit-results/job.json|fit-results/units/0/|parallel-results-x/"
+	for name, c := range map[string]struct {
+		shell, code, values, created, filled string
+		others                               Unmentioned
+		atHome                               bool
+		want                                 string
+	}{
+		"nothing mentioned":         {code: "print(1)"},
+		"a folder with files":       {code: `Path("figures", name)`, want: "figures"},
+		"a variable":                {code: `hr = figures = 1`},
+		"a comment":                 {shell: "true # see hr and figures/"},
+		"a part of a word":          {shell: "thread figures2 my"},
+		"a nested folder":           {shell: "echo >res/a/$1.txt", want: "res/a"},
+		"computed subfolders":       {shell: "echo >res/$1/x.txt", want: "res/a|res/b"},
+		"the start of a subfolder":  {code: `"res/run" + n`, want: "res/a|res/b"},
+		"the path of a file":        {shell: "python src/main.py >res/log.txt", want: "res"},
+		"a command in a string":     {code: `os.system(f"wc {p} >figures/a.txt")`, want: "figures"},
+		"a long string":             {code: "run('''\nwc >figures/a\n''')", want: "figures"},
+		"backslashes":               {code: `open("res\\a\\x.txt")`, want: "res/a"},
+		"a name with a space":       {code: `open("my plots/" + x)`, want: "my plots/old"},
+		"a value":                   {values: "res/a|my plots", want: "my plots/old|res/a"},
+		"a value that is a command": {values: "wc x >figures/x", want: "figures"},
+		"a hidden folder":           {shell: "cd .cache", want: ".cache"},
+		"folders of tools":          {shell: "ls .git venv __pycache__ parallel-results-x"},
+		"a results folder":          {shell: "cd fit-results", want: "fit-results"},
+		"empty ones":                {others: EmptyOnes, shell: "cat res/x.txt", want: "empty|res/b"},
+		"one that was empty":        {others: EmptyOnes, filled: "figures", want: "empty|figures"},
+		"top level":                 {others: TopLevel, want: "empty|figures|fit-results|hr|my plots|res|src|venv"},
+
+		"created":                       {shell: "mkdir -p figures 'my plots'; cd figures"},
+		"created in Python":             {code: `Path("figures").mkdir(); os.mkdir("./res/")`},
+		"created in R":                  {code: `dir.create("figures", showWarnings = FALSE)`},
+		"mkdir of another folder":       {shell: "mkdir -p logs; echo >res/$1/x", want: "res/a|res/b"},
+		"the same in Python":            {code: `os.makedirs("logs"); open(f"res/{x}/y")`, want: "res/a|res/b"},
+		"mkdir of a subfolder":          {shell: "mkdir figures/$1 hr/$1", want: "figures|hr"},
+		"the same with parts":           {code: `Path("hr", name).mkdir()`, want: "hr"},
+		"the same with a slash":         {code: `(Path("hr") / name).mkdir()`, want: "hr"},
+		"a computed mkdir":              {code: "out = Path('res', name)\nout.mkdir()", want: "res/b"},
+		"the same, for a named folder":  {code: "out = Path('figures')\nout.mkdir()", want: "figures"},
+		"the same, after a delivery":    {code: "out = Path('figures')\nout.mkdir()", created: "figures"},
+		"another job's folders":         {shell: "echo >res/$1/x", created: "res|res/a", want: "res/a|res/b"},
+		"mkdir in a value":              {values: "mkdir figures && touch figures/x"},
+		"mkdir that may run at home":    {code: `os.mkdir("figures")`, atHome: true, want: "figures"},
+		"top level, and created":        {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "empty|fit-results|hr|my plots|res|src|venv"},
+		"an empty one that is created":  {others: EmptyOnes, shell: "mkdir empty"},
+		"mkdir after a # in a string":   {code: `print(' #'); os.mkdir('figures')`},
+		"mkdir in a comment":            {shell: "cd figures # mkdir figures", want: "figures"},
+		"mkdir of similar names":        {shell: "mkdir figures2 myfigures; cd figures", want: "figures"},
+		"a subfolder that was filled":   {shell: "mkdir $TMPDIR/x; cd res/$1", filled: "res/a", want: "res/a|res/b"},
+		"a value that a statement uses": {shell: "mkdir $1", values: "figures"},
+	} {
+		got := Select(Job{
+			FS: treeOf(project), Code: []Code{{c.shell, true}, {c.code, false}}, Values: [][]string{strings.Split(c.values, "|")},
+			Unmentioned: c.others, RunsPartlyAtHome: c.atHome, HasInputs: map[string]bool{"src": true}, Room: MaxBytes,
+			DeliveryOf: func(name string) Delivery {
+				if slices.Contains(strings.Split(c.created, "|"), name) {
+					return Created
+				} else if name == c.filled {
+					return Filled
+				}
+				return Untouched
+			},
+		})
+		if text := strings.Join(pathsOf(got), "|"); text != c.want || got.Omitted != "" {
+			t.Errorf("%s: got %q, omitted %q, want %q", name, text, got.Omitted, c.want)
+		}
+	}
+}
+
+// A unit's own folder exists because of its files. Listing it would make a new sample run all units again.
+func TestFoldersOfUnitsAreNotListed(t *testing.T) {
+	j := Job{FS: treeOf("subjects/s1/a.nii|subjects/s1/out/|subjects/s2/a.nii|subjects/other/x"), Room: MaxBytes}
+	j.Values = [][]string{{"subjects/s1", "subjects/s2"}}
+	j.HasInputs = map[string]bool{"subjects": true, "subjects/s1": true, "subjects/s2": true}
+	if got := pathsOf(Select(j)); !slices.Equal(got, []string{"subjects/s1/out"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestLimit(t *testing.T) {
+	tree := treeOf("figures/old/|top/x")
+	for i := range 5000 {
+		tree[fmt.Sprintf("big/s%04d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
+	}
+	got := Select(Job{FS: tree, Code: []Code{{"cd big figures", true}}, Unmentioned: TopLevel, Room: MaxBytes})
+	paths, bytes := pathsOf(got), 0
+	for _, name := range paths {
+		bytes += Size(name)
+	}
+	if bytes > MaxBytes || bytes < MaxBytes-20 || !slices.Contains(paths, "figures") || !slices.Contains(paths, "top") {
+		t.Errorf("got %d bytes, and %q", bytes, paths[len(paths)-3:])
+	}
+	if path.Dir(got.Omitted) != "big" || slices.Contains(paths, got.Omitted) {
+		t.Errorf("omitted %q", got.Omitted)
+	}
+}
+
+func FuzzSelect(f *testing.F) {
+	f.Add(`Path("a", b).mkdir() # c`, "a/b c")
+	f.Add("mkdir -p 'c d'/$1\xff", "\xff/")
+	tree := treeOf("a/b/x|c d/|.e/")
+	f.Fuzz(func(t *testing.T, code, value string) {
+		for _, name := range pathsOf(Select(Job{FS: tree, Code: []Code{{code, true}, {code, false}}, Values: [][]string{{value}}, Room: MaxBytes})) {
+			if !isFolder(tree, name) || name == "." {
+				t.Errorf("selected %q", name)
+			}
+		}
+	})
+}
