@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  PREVIOUS_RELEASE: 41abe6e3
+  PREVIOUS_RELEASE: 80b4939b
 
 jobs:
   packages:

@@ -11,6 +11,7 @@ releases=(
   b00025338ce2f844d1988a52c4125fe4546c4bcc
   432b12d1ca1d109d30cbe1e85558dff5adc17ece
   41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60
+  80b4939b6967e9f2dfe613203e7f1ce17e7f820b
 )
 # As in those tests, only the nightly suite checks the releases between the oldest and the newest.
 [ "${TEST_SUITE:-}" = nightly ] || releases=("${releases[0]}" "${releases[@]: -1}")

@@ -38,7 +38,7 @@ func TestParallelDeliversItsOtherResultsAfterAUnitIsStopped(t *testing.T) {
 func TestStopEndsAUnitOnAReleasedAgent(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	g := emptyGridOf(t, 6*time.Minute, releasedPrograms(t, newestRelease))
+	g := emptyGridOf(t, 6*time.Minute, releasedPrograms(t, sixthRelease))
 	g.coordinator.start()
 	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
 	nativeGridOf(g, 1)
@@ -49,7 +49,7 @@ func TestStopEndsAUnitOnAReleasedAgent(t *testing.T) {
 	g.addAgent(always, "--cores", "1") // It runs no native units.
 	g.awaitEligible(2)
 	g.must("gridctl", "cancel", "hangs", "--unit", "0").says(t, "older gridagent")
-	g.programs = releasedPrograms(t, newestRelease)
+	g.programs = releasedPrograms(t, sixthRelease)
 	g.exits(3, "gridctl", "results", "hangs", "--wait").says(t, ledger.StoppedText)
 
 	upgraded := g.agents[1] // Its state folder now has a record that the release does not know.

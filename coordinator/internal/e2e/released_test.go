@@ -16,15 +16,16 @@ import (
 
 // The releases whose programs and files must keep working with this tree's. deploy/api/check.sh has the same list.
 const (
-	firstRelease  = "e708f600b77732442b37ab70b4b9138df77efa3f"
-	secondRelease = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
-	thirdRelease  = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
-	fourthRelease = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
-	fifthRelease  = "432b12d1ca1d109d30cbe1e85558dff5adc17ece"
-	sixthRelease  = "41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60"
+	firstRelease   = "e708f600b77732442b37ab70b4b9138df77efa3f"
+	secondRelease  = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
+	thirdRelease   = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
+	fourthRelease  = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
+	fifthRelease   = "432b12d1ca1d109d30cbe1e85558dff5adc17ece"
+	sixthRelease   = "41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60"
+	seventhRelease = "80b4939b6967e9f2dfe613203e7f1ce17e7f820b"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease}
 
 var newestRelease = releases[len(releases)-1]
 
