@@ -14,7 +14,8 @@
 //   - combined/ never stands beside units that it was not made of.
 //   - Nothing is written outside DIR, whatever a program calls its files. A name that this system would take
 //     for something else is an error, and leaves nothing behind.
-//   - The results of one job are never mixed with those of another.
+//   - The results of one job are never mixed with those of another. A job may take over a folder in which another
+//     has left only failures, and removes them.
 //   - One program at a time writes to DIR, where its file system has locks.
 //
 // A Spool is the alternative for jobs with many small results: it keeps only the units' standard output, and writes it as

@@ -88,7 +88,8 @@ type Folder struct {
 }
 
 // Open opens or makes the results folder of a job, for one program at a time. A folder with the results of another job, or of
-// more units than the job has, is an error of kind jobs.Exists; see Job.Replace.
+// more units than the job has, is an error of kind jobs.Exists; see Job.Replace. If the other job has left only failures, Open
+// removes them instead.
 func Open(dir string, job Job) (*Folder, error) {
 	if err := Fits(job.Units, false); err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func Open(dir string, job Job) (*Folder, error) {
 func Holds(dir string, job jobs.Digest) bool { return labelOf(dir).Job == job.String() }
 
 // Free returns an error if a folder cannot be made or written to and, of kind jobs.Exists, if it holds the results of a job:
-// it can take those of no new one.
+// it can take those of no new one. A folder that holds only failures is free; they stay until another job opens it.
 func Free(dir string) error {
 	_, missing := os.Stat(dir)
 	f, err := lock(dir)
@@ -118,6 +119,7 @@ func Free(dir string) error {
 	old, err := f.readLabel()
 	switch {
 	case err != nil:
+	case old != label{} && f.holdsOnlyFailures():
 	case old != label{}:
 		err = jobs.WithHint(f.taken(fmt.Sprintf("holds the results of another job, %.64q", old.Name)),
 			"choose another folder with -d, or pass --replace to replace them when the new results are complete")
@@ -205,6 +207,10 @@ func (f *Folder) claim() error {
 	case old.Job == mine.Job && !old.Local && !mine.Local && old.Units != mine.Units: // One of them lacks the reused results.
 		return f.taken(fmt.Sprintf("holds %d units of this job, and this command would write %d", old.Units, mine.Units))
 	case old.Job == mine.Job && old.Local == mine.Local: // A local job may get more units.
+	case old != label{} && f.holdsOnlyFailures():
+		if err := f.clear(); err != nil {
+			return err
+		}
 	case old.Local && mine.Local && !f.job.Replace:
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s holds the results of a run of %.64q with another program, input or arguments", f.dir, old.Name),
 			"choose another folder with -d, or remove the old results with --replace")
@@ -262,7 +268,7 @@ func (f *Folder) taken(why string) error {
 func (f *Folder) clear() error {
 	for _, name := range []string{indexFile, combinedFolder, unitsFolder} {
 		if err := f.root.RemoveAll(name); err != nil {
-			return fmt.Errorf("remove the results of the job before it changed: %w", err)
+			return fmt.Errorf("remove the results of the earlier job: %w", err)
 		}
 	}
 	return nil
@@ -325,7 +331,7 @@ func (f *Folder) eachEntry(folder string, visit func(fs.DirEntry) error) error {
 	}
 }
 
-// Replaced reports whether Open removed the results of the job as it was before it changed.
+// Replaced reports whether Open removed the results of the job as it was before it changed. Failures alone do not count.
 func (f *Folder) Replaced() bool { return f.replaced }
 
 // Dir returns the folder's absolute path.

@@ -11,13 +11,25 @@ import (
 )
 
 // Staging returns the folder into which a job's results are downloaded before they replace those in dir. That is dir itself
-// unless it holds the results of another job.
+// unless it holds the results of another job. Failures alone do not count, but a download that has begun in a staging folder
+// continues there.
 func Staging(dir string, job jobs.JobID) (string, error) {
 	if old := labelOf(dir); old == (label{}) || old.Job == job.String() {
 		return dir, nil
 	}
-	dir, err := filepath.Abs(dir)
-	return filepath.Join(dir, "replacement-"+job.Short()), err
+	staging, err := filepath.Abs(filepath.Join(dir, "replacement-"+job.Short()))
+	if err != nil || Holds(staging, jobs.Digest(job)) {
+		return staging, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return "", fmt.Errorf("open the results folder: %w", err)
+	}
+	defer root.Close() // It is only read.
+	if (&Folder{root: root}).holdsOnlyFailures() {
+		return dir, nil
+	}
+	return staging, nil
 }
 
 // Replaceable is like Free, but also accepts a folder with the results of another job.
