@@ -31,6 +31,8 @@ type Observation struct {
 	// Opened counts the first entries of Missing that the unit tried to read or extend. It only tested whether the others exist.
 	Opened int       `json:"opened,omitempty"`
 	Listed []Listing `json:"listed,omitempty"`
+	// Unwritable lists the missing folders in which the unit tried to create a file or folder, and that it did not create afterwards.
+	Unwritable []string `json:"unwritable,omitempty"`
 	// Partial is set if the unit may have looked for other paths too, as when the trial run was cut short.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -55,13 +57,16 @@ func EntryKind(e fs.DirEntry) (kind string, visible bool) {
 	return kind, !strings.HasPrefix(e.Name(), ".") && e.Name() != "__pycache__"
 }
 
-// Encode returns the observation as JSON of at most MaxObservation bytes. It shortens the longer list as far as necessary.
+// Encode returns the observation as JSON of at most MaxObservation bytes. As far as necessary, it shortens Unwritable, and then the
+// longer of the other lists.
 func (o Observation) Encode() string {
 	for ; ; o.Partial = true {
 		encoded, _ := json.Marshal(o) // These types cannot fail.
 		switch {
 		case len(encoded) <= MaxObservation:
 			return string(encoded)
+		case len(o.Unwritable) > 0:
+			o.Unwritable = o.Unwritable[:len(o.Unwritable)*7/8]
 		case len(o.Missing) > len(o.Listed):
 			o.Missing = o.Missing[:len(o.Missing)*7/8]
 		default:

@@ -8,7 +8,7 @@ import (
 )
 
 func TestObservationSurvivesEncoding(t *testing.T) {
-	for _, want := range []Observation{{}, {Missing: []string{"a\n\"b"}, Listed: []Listing{{"data", map[string]int{".csv": 2}}}, Partial: true}} {
+	for _, want := range []Observation{{}, {Unwritable: []string{"a/b"}}, {Missing: []string{"a\n\"b"}, Listed: []Listing{{"data", map[string]int{".csv": 2}}}, Partial: true}} {
 		if got, ok := DecodeObservation(want.Encode()); !ok || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v, want %+v", got, ok, want)
 		}
@@ -30,5 +30,15 @@ func TestLongObservationKeepsTheFirstPathsOfBothLists(t *testing.T) {
 	}
 	if got := (Observation{Missing: []string{strings.Repeat("a", MaxObservation)}}).Encode(); got != `{"partial":true}` {
 		t.Errorf("got %.40s", got)
+	}
+}
+
+func TestUnwritableFoldersDoNotCrowdOutMissingPaths(t *testing.T) {
+	var o Observation
+	for i := range 300 {
+		o.Missing, o.Unwritable = append(o.Missing, fmt.Sprint(i)), append(o.Unwritable, fmt.Sprint("folder", i))
+	}
+	if got, ok := DecodeObservation(o.Encode()); !ok || !got.Partial || len(got.Missing) != 300 || got.Unwritable[20] != "folder20" {
+		t.Errorf("got %+v, %v", got, ok)
 	}
 }

@@ -24,8 +24,12 @@
 //   - Python's listing of a folder with modules by its absolute path, because every import does that;
 //   - GDAL's listing of the folder of an open file, because the companion files that it looks for are sent.
 //
+// It also records the missing folder of a failed write: an open that would create a file, a mkdir, or the target of a rename. It leaves
+// out a folder that the unit creates afterwards.
+//
 // The encoded record has at most 2,800 bytes, which a confidential job's report can carry (jobs.MaxObservation). That is room for about a
-// hundred paths. Files that the unit tried to read come before those that it only checked for.
+// hundred paths. Files that the unit tried to read come before those that it only checked for. The folders of failed writes get the
+// remaining room.
 //
 // A record is partial if the unit may have looked for other paths too. That is so if the record was shortened or exceeded maxLookups, if
 // the trial run failed or reached its time limit, or if it ended with another exit code or number of output lines than the unit.

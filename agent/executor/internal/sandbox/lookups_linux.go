@@ -28,26 +28,39 @@ const (
 
 // watchedCall gives the positions of a system call's arguments.
 type watchedCall struct {
-	path    uint32 // if 1, the first argument is the folder of a relative path
+	path    uint32
+	at      bool // the argument before the path is the folder of a relative path
 	flags   uint32
 	unless  uint32 // the flags with which the call is not watched
 	opens   bool
 	removes bool
+	creates creation
 }
 
+// creation is what a call always creates at its path.
+type creation int
+
+const (
+	newFile   creation = iota + 1
+	newFolder          // mkdir
+	newName            // rename, of a file or a folder
+)
+
 var watchedCalls = func() map[uint32]watchedCall {
-	const writes = unix.O_TRUNC | unix.O_EXCL
 	calls := map[uint32]watchedCall{
-		unix.SYS_OPENAT:     {path: 1, flags: 2, unless: writes, opens: true},
-		unix.SYS_NEWFSTATAT: {path: 1, flags: 3, unless: unix.AT_EMPTY_PATH},
-		unix.SYS_STATX:      {path: 1, flags: 2, unless: unix.AT_EMPTY_PATH},
-		unix.SYS_OPENAT2:    {path: 1}, unix.SYS_FACCESSAT: {path: 1}, unix.SYS_FACCESSAT2: {path: 1},
-		unix.SYS_EXECVE: {}, unix.SYS_CHDIR: {}, unix.SYS_GETDENTS64: {}, unix.SYS_UNLINKAT: {path: 1, removes: true},
+		unix.SYS_OPENAT:     {path: 1, at: true, flags: 2, opens: true},
+		unix.SYS_NEWFSTATAT: {path: 1, at: true, flags: 3, unless: unix.AT_EMPTY_PATH},
+		unix.SYS_STATX:      {path: 1, at: true, flags: 2, unless: unix.AT_EMPTY_PATH},
+		unix.SYS_OPENAT2:    {path: 1, at: true}, unix.SYS_FACCESSAT: {path: 1, at: true}, unix.SYS_FACCESSAT2: {path: 1, at: true},
+		unix.SYS_EXECVE: {}, unix.SYS_CHDIR: {}, unix.SYS_GETDENTS64: {}, unix.SYS_UNLINKAT: {path: 1, at: true, removes: true},
+		unix.SYS_MKDIRAT:  {path: 1, at: true, creates: newFolder},
+		unix.SYS_RENAMEAT: {path: 3, at: true, creates: newName}, unix.SYS_RENAMEAT2: {path: 3, at: true, creates: newName},
 	}
 	if runtime.GOARCH == "amd64" { // arm64 lacks these calls, and their constants.
-		const open, stat, lstat, access, unlink = 2, 4, 6, 21, 87
+		const open, stat, lstat, access, rename, mkdir, creat, unlink = 2, 4, 6, 21, 82, 83, 85, 87
 		maps.Copy(calls, map[uint32]watchedCall{
-			open: {flags: 1, unless: writes, opens: true}, stat: {}, lstat: {}, access: {}, unlink: {removes: true},
+			open: {flags: 1, opens: true}, stat: {}, lstat: {}, access: {}, unlink: {removes: true},
+			rename: {path: 1, creates: newName}, mkdir: {creates: newFolder}, creat: {creates: newFile},
 		})
 	}
 	return calls
@@ -86,9 +99,9 @@ func newLookups(project string) lookups {
 }
 
 func (l *lookups) record(n *notification) {
-	call, folder := watchedCalls[n.call], int32(n.args[0])
+	call := watchedCalls[n.call]
 	if n.call == unix.SYS_GETDENTS64 {
-		l.addListing(n.pid, readLink(n.pid, fmt.Sprint("fd/", folder)))
+		l.addListing(n.pid, readLink(n.pid, fmt.Sprint("fd/", int32(n.args[0]))))
 		return
 	}
 	name := l.readPath(n.pid, n.args[call.path])
@@ -102,8 +115,8 @@ func (l *lookups) record(n *notification) {
 	case name == "":
 		return
 	case isAbsolute:
-	case call.path == 1 && folder != unix.AT_FDCWD:
-		name = readLink(n.pid, fmt.Sprint("fd/", folder)) + "/" + name
+	case call.at && int32(n.args[call.path-1]) != unix.AT_FDCWD:
+		name = readLink(n.pid, fmt.Sprint("fd/", int32(n.args[call.path-1]))) + "/" + name
 	default:
 		name = readLink(n.pid, "cwd") + "/" + name
 	}
@@ -112,6 +125,12 @@ func (l *lookups) record(n *notification) {
 		return
 	}
 	flags := n.args[call.flags]
+	if call.creates != 0 || call.opens && flags&unix.O_CREAT != 0 {
+		l.addWrite(name, relative, call.creates)
+	}
+	if call.creates != 0 || call.opens && flags&(unix.O_TRUNC|unix.O_EXCL) != 0 { // The unit does not look for an existing file.
+		return
+	}
 	if call.opens && flags&unix.O_DIRECTORY != 0 && len(l.byAbsolutePath) < maxLookups {
 		l.byAbsolutePath[relative] = isAbsolute
 	}
@@ -188,6 +207,27 @@ func (l *lookups) addMissing(name string, shown interest) {
 	l.missing[name] = max(l.missing[name], shown)
 }
 
+// addWrite records the folder of a new path, if that folder is missing. Many programs create a folder only after such a failure, so a
+// call that creates it removes the record.
+func (l *lookups) addWrite(name, relative string, creates creation) {
+	folder := path.Dir(relative)
+	if strings.HasSuffix(name, "/") && creates != newFolder { // as in mv a.txt reports/
+		folder = relative
+	}
+	switch {
+	case strings.HasPrefix(path.Clean(name), InputDir+"/"): // The write would also fail with the folder.
+	case !errors.Is(unix.Access(path.Join(l.project, folder), unix.F_OK), unix.ENOENT):
+		if creates == newFolder || creates == newName {
+			l.seen.Unwritable = slices.DeleteFunc(l.seen.Unwritable, func(missing string) bool { return missing == relative })
+		}
+	case slices.Contains(l.seen.Unwritable, folder):
+	case len(l.seen.Unwritable) == maxLookups:
+		l.seen.Partial = true
+	default:
+		l.seen.Unwritable = append(l.seen.Unwritable, folder)
+	}
+}
+
 // addListing records a folder at its first listing, unless the unit has written all files in it.
 func (l *lookups) addListing(pid uint32, folder string) {
 	name, ok := l.inProject(folder)
@@ -243,6 +283,8 @@ func (l *lookups) observation() jobs.Observation {
 	l.seen.Missing = slices.DeleteFunc(l.seen.Missing, func(name string) bool {
 		return l.missing[name] == discarded || l.missing[name] < wanted && exists(l.project, name) || l.project == WorkDir && exists(InputDir, name)
 	})
+	// A folder can also appear as a link, or inside a renamed folder.
+	l.seen.Unwritable = slices.DeleteFunc(l.seen.Unwritable, func(name string) bool { return exists(l.project, name) })
 	slices.SortStableFunc(l.seen.Missing, func(a, b string) int { return int(max(l.missing[b], checked) - max(l.missing[a], checked)) })
 	for _, name := range l.seen.Missing {
 		if l.missing[name] == wanted {

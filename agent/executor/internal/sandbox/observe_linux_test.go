@@ -78,6 +78,42 @@ func TestObservations(t *testing.T) {
 	}
 }
 
+func TestFailedWrites(t *testing.T) {
+	needPython(t, "os")
+	p, prog := newPool(t, executor.Options{}), program(input(t, "data/a.csv", "1"))
+	python := func(code string) string { return `/usr/bin/python3 -c 'import os, pathlib, shutil; ` + code + `'` }
+	for script, want := range map[string]struct{ unwritable, missing string }{
+		`date >a; date >data/b; mkdir c data/d; date >/tmp/none/a; date >/in/none/a`: {},
+		`date >out/a; date >out/b; date >/work/.cache/a; cd data; date >x/y/a`:       {"out .cache data/x/y", ""},
+		`date >>out/totals`:                               {"out", "out/totals"},
+		`mkdir a/b c/d/`:                                  {"a c", ""},
+		`date >a; mv a data/out/`:                         {"data/out", "data/out"},
+		`date >a/b/c; mkdir a`:                            {"a/b", ""},
+		`date >a/b/c; mkdir x/a`:                          {"a/b x", ""},
+		`date >out/a; mkdir out; rm -r out`:               {},
+		`date >out/a; ln -s data out`:                     {},
+		python(`open("a", "x"); os.rename("a", "out/a")`): {"out", ""},
+		python(`open("a", "x"); os.rename("a", "out/a", dst_dir_fd=os.open("data", os.O_RDONLY))`): {"data/out", ""},
+		python(`os.mkdir("out/a", dir_fd=os.open("data", os.O_RDONLY))`):                           {"data/out", ""},
+		python(`open("out/a", "x")`): {"out", ""},
+		python(`pathlib.Path("a/b/c").mkdir(parents=True); shutil.rmtree("a")`):         {},
+		`date >out/a; mkdir new; ` + python(`os.rename("new", "out"); os.rmdir("out")`): {},
+	} {
+		r := run(t, p, prog, observed(command("bash", "-c", script+"; true")))
+		o, ok := jobs.DecodeObservation(r.Observation)
+		if unwritable, missing := strings.Join(o.Unwritable, " "), strings.Join(o.Missing, " "); !ok || unwritable != want.unwritable || missing != want.missing {
+			t.Errorf("%s\n got %q and %q\nwant %q", script, unwritable, missing, want)
+		}
+	}
+}
+
+func TestFailedWritesAreBounded(t *testing.T) {
+	r := run(t, newPool(t, executor.Options{}), program(), observed(shell(`for i in {1..1100}; do ! true >out$i/a; done 2>/dev/null; ! cat read`)))
+	if o, ok := jobs.DecodeObservation(r.Observation); !ok || summary(t, r) != "read partial" || len(o.Unwritable) < 100 {
+		t.Errorf("got %s", r.Observation)
+	}
+}
+
 func TestObservationIsBounded(t *testing.T) {
 	r := run(t, newPool(t, executor.Options{}), program(), observed(shell(`for i in {1..5000}; do test ! -e file$i; done; ! cat read`)))
 	if got := summary(t, r); !strings.HasPrefix(got, "read file1 file2 ") || !strings.HasSuffix(got, " partial") {

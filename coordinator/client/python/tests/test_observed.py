@@ -60,6 +60,11 @@ class Observed(ProjectTest):
     def test_another_program_looks_for_a_file(self):
         self.assertIn("looked for a.ini", self.warnings_of("def f(name): return os.system(f'cat {name}.ini')", "a", files=["a.ini"]))
 
+    def test_a_failed_write_does_not_offer_to_send_its_folder(self):
+        shown = self.warnings_of("def f(name): return os.system(f'date >.{name}/a.txt')", "cache", files=[".cache/old.txt"])
+        self.assertIn("a call could not write into .cache/, which is here but not in the unit: create the folder in the function", shown)
+        self.assertNotIn("inputs=[", shown)
+
     def test_the_output_of_an_earlier_run_is_not_missing(self):
         source = "def f(_):\n    os.makedirs('res', exist_ok=True)\n    for name in ('out.txt', 'res/a.txt'): Path(name).write_text('1')"
         self.assertEqual(self.warnings_of(source, 1, 2, files=["out.txt", "res/a.txt", "res/b.txt"]), "")

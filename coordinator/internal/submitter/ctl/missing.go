@@ -22,6 +22,7 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
 	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
+	unsent.Folder:    "create the folder in your script (mkdir -p), or list it under folders in a job.yaml",
 	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml ` +
 		"(if it only writes the file or needs its name, change nothing)",
 	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",

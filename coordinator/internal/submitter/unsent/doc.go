@@ -9,6 +9,9 @@
 // A few units return the record of a trial run; see package executor. A Review reports each path that such a unit looked for in vain, and
 // that exists in the job's folder. The record is untrusted, so only paths in that folder are examined, and no file is sent because of it.
 //
+// A Review also reports each folder into which such a unit could not write, if the job's folder has it (kind Folder). That includes
+// hidden folders. It replaces the report that the unit looked for the same folder, or for one that contains it.
+//
 // A listing does not show which files the program wanted. Review.compareListing therefore compares the number of entries of each
 // extension, and reports those of which the unit saw too few. It ignores the entries that are probably not data:
 //

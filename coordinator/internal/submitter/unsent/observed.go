@@ -37,16 +37,32 @@ func (r *Review) compare(subject string, o jobs.Observation, isFinal bool) (foun
 			shown[name] = name
 		}
 	}
+	unwritable := r.unwritableFolders(subject, o.Unwritable)
 	for _, name := range o.Missing {
 		hasInner := slices.ContainsFunc(o.Missing, func(other string) bool { return shown[other] != "" && strings.HasPrefix(other, name+"/") })
-		if shown[name] != "" && !hasInner {
+		isWrittenTo := slices.ContainsFunc(unwritable, func(m Missing) bool { return strings.HasPrefix(m.Name+"/", name+"/") })
+		if shown[name] != "" && !hasInner && !isWrittenTo {
 			found = append(found, r.observedFile(name, fmt.Sprintf("%s looked for %s, which is here but was not sent", subject, shown[name])))
 		}
 	}
-	found = append(found, r.observedBackslash(subject, o.Missing)...)
+	found = slices.Concat(found, unwritable, r.observedBackslash(subject, o.Missing))
 	for _, listing := range o.Listed {
 		if r.mayExamine(listing.Folder) {
 			found = append(found, r.compareListing(subject, listing, isFinal)...)
+		}
+	}
+	return found
+}
+
+// unwritableFolders returns the folders of failed writes that are here. A hidden one is not Private, because the remedy sends no file.
+func (r *Review) unwritableFolders(subject string, names []string) (found []Missing) {
+	for _, name := range names {
+		if !r.mayExamine(name) || name == "." {
+			continue
+		}
+		if info, err := fs.Stat(os.DirFS(r.Dir), name); err == nil && info.IsDir() {
+			reason := fmt.Sprintf("%s could not write into %s/, which is here but not in the unit", subject, name)
+			found = append(found, Missing{Kind: Folder, Name: name, Reason: reason})
 		}
 	}
 	return found

@@ -57,13 +57,16 @@ func (r *Review) Add(subject, observation string, files []string) []Missing {
 }
 
 // withoutOutputs removes the files and folders that a trial run has only tested for, and that the unit has returned. Many programs
-// test for their outputs at the start, and a trial run that was cut short has not written them yet.
+// test for their outputs at the start, and a trial run that was cut short has not written them yet. Likewise, the unit has created the
+// folder of a failed write if it has returned a file from there.
 func withoutOutputs(o jobs.Observation, returned []string) jobs.Observation {
-	opened := min(max(o.Opened, 0), len(o.Missing))
-	o.Missing = slices.Concat(o.Missing[:opened], slices.DeleteFunc(o.Missing[opened:], func(name string) bool {
+	isReturned := func(name string) bool {
 		folder := name + "/"
 		return slices.ContainsFunc(returned, func(file string) bool { return file == name || strings.HasPrefix(file, folder) })
-	}))
+	}
+	opened := min(max(o.Opened, 0), len(o.Missing))
+	o.Missing = slices.Concat(o.Missing[:opened], slices.DeleteFunc(o.Missing[opened:], isReturned))
+	o.Unwritable = slices.DeleteFunc(o.Unwritable, isReturned)
 	return o
 }
 

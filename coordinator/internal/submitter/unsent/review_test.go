@@ -44,6 +44,9 @@ func TestObservationIsComparedWithTheFolder(t *testing.T) {
 		{`{"missing": ["a.png"], "opened": -1, "partial": true}`, "a.png", ""},
 		{`{"missing": ["a.block-1.txt", "a.block-1.out"]}`, "", "a.block-*.txt: looked for its block as a file, but the block is only its standard input"},
 		{`{"missing": ["..\\secret.txt", "data\\x", "data\\a.csv"]}`, "", `data\a.csv: looked for data\a.csv, which a Linux PC does not find because of its backslash`},
+		{`{"unwritable": ["none", "a.py", "results", "..", "data/../..", "/", ".", ""]}`, "", ""},
+		{`{"unwritable": ["cases/a"], "missing": ["cases", "cases/a"]}`, "", "cases/a: could not write into cases/a/, which is here but not in the unit"},
+		{`{"unwritable": ["data", "pair"], "partial": true}`, "data/new.csv", "pair: could not write into pair/, which is here but not in the unit"},
 		{`{"opened": 7, "partial": true}`, "", ""},
 		{`{"missing": "data"}`, "", ""},
 	} {
@@ -52,6 +55,19 @@ func TestObservationIsComparedWithTheFolder(t *testing.T) {
 		if got := describe(r.Add("it", c.observation, strings.Fields(c.written))); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.observation, got, c.want)
 		}
+	}
+}
+
+func TestFailedWriteIntoAHiddenFolderDoesNotHideMissingFiles(t *testing.T) {
+	r := Review{Dir: newFolder(t, ".cache/old data/a.csv")}
+	r.Add("unit 0", `{"unwritable": [".cache", "data"], "missing": ["data/a.csv"]}`, nil)
+	want := []Missing{
+		{Kind: File, Name: "data/a.csv", Reason: "unit 0 looked for data/a.csv, which is here but was not sent"},
+		{Kind: Folder, Name: ".cache", Reason: "unit 0 could not write into .cache/, which is here but not in the unit"},
+		{Kind: Folder, Name: "data", Reason: "unit 0 could not write into data/, which is here but not in the unit"},
+	}
+	if found, _ := r.Observed(true); !slices.Equal(found, want) {
+		t.Errorf("got %+v", found)
 	}
 }
 
