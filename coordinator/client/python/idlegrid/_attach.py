@@ -4,13 +4,15 @@ import dataclasses
 import functools
 import os
 import re
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Callable, Iterable, Iterator, Set
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, below_current_folder, folder_named, is_settled, looks_like_path
 from ._server import Server
 from ._windows import IS_WINDOWS, is_on_other_server
+
+T = TypeVar("T")
 
 # No result depends on these hidden names.
 _UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_Store", ".ipynb_checkpoints",
@@ -42,33 +44,50 @@ def _respell(companion: str, listed: str, given: str) -> str:
     return companion
 
 
+class Outline(NamedTuple):
+    """The facts about a folder's entries that decide which folders calls get. Further files do not change them."""
+
+    subfolders: frozenset[str] = frozenset()
+    has_visible_entries: bool = False
+
+
+def _outline_of(folder: str) -> Outline:
+    entries = list(os.scandir(folder))
+    return Outline(frozenset(entry.name for entry in entries if _is_folder(entry)), any(entry.name[0] != "." for entry in entries))
+
+
+def _is_folder(entry: os.DirEntry[str]) -> bool:
+    return os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()  # is_dir raises an error for a cycle of links.
+
+
 class Listings:
     """Caches what is known about a folder's entries until those change, because each call may name a file of a large folder."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
-        self._known: dict[tuple[str, str], tuple[int, dict[str, list[str]]]] = {}
+        self._known: dict[tuple[str, str], tuple[int, Any]] = {}
 
     def companions(self, folder: str) -> dict[str, list[str]]:
         """Return the well-known companions of the folder's files, such as the .shx of a .shp."""
-        return self._listing("companions", folder) if self._server.supports("companions") else {}
+        if not self._server.supports("companions"):
+            return {}
+        return self._listing("companions", folder, lambda path: dict(self._server.ask("companions", path=path)["companions"]))
 
-    def subfolders(self, folder: str) -> Set[str]:
-        return self._listing("subfolders", folder).keys()
+    def outline(self, folder: str) -> Outline:
+        try:
+            return self._listing("outline", folder, _outline_of)
+        except (FileNotFoundError, NotADirectoryError, PermissionError):  # gridctl finds no entries there either.
+            return Outline()
 
     def entries(self, folder: str) -> Set[str]:
-        return self._listing("entries", folder).keys()
+        return self._listing("entries", folder, lambda path: frozenset(os.listdir(path) if os.access(path, os.R_OK) else ()))
 
-    def _listing(self, kind: str, folder: str) -> dict[str, list[str]]:
-        status = os.stat(folder)
-        if (known := self._known.get((kind, folder))) and known[0] == status.st_mtime_ns:
-            return known[1]
-        listing: dict[str, list[str]]
-        if kind == "companions":
-            listing = self._server.ask("companions", path=folder)["companions"]
-        else:
-            entries = os.scandir(folder) if os.access(folder, os.R_OK) else ()
-            listing = {entry.name: [] for entry in entries if kind == "entries" or entry.is_dir()}
+    def _listing(self, kind: str, folder: str, read: Callable[[str], T]) -> T:
+        status, known = os.stat(folder), self._known.get((kind, folder))
+        if known and known[0] == status.st_mtime_ns:
+            listing: T = known[1]
+            return listing
+        listing = read(folder)
         if is_settled(status.st_mtime_ns, status.st_ctime_ns):
             self._known[kind, folder] = status.st_mtime_ns, listing
         return listing
@@ -85,6 +104,7 @@ class Attacher:
         self._paths: dict[str, tuple[str, Attachment | None]] = {}  # As keys, Windows paths would ignore case.
         self._strings: dict[str, Attachment | None] = {}
         self._companions: dict[str, dict[str, list[str]]] = {}
+        self._values: dict[int, Set[str]] = {}  # by id(), because many calls may share an argument
 
     @functools.cached_property
     def _entries(self) -> Set[str]:
@@ -93,6 +113,14 @@ class Attacher:
     def take_lacks(self) -> list[Lack]:
         lacks, self._lacks = self._lacks, {}
         return list(lacks)
+
+    def add_values(self, strings: Set[str]) -> None:
+        """Record the strings of an argument, which may mention folders."""
+        self._values[id(strings)] = strings
+
+    def take_values(self) -> set[str]:
+        values, self._values = self._values, {}
+        return {text for strings in values.values() for text in strings}
 
     def for_path(self, path: Path) -> tuple[str, Attachment | None]:
         """Return the path's name on the PCs, and what makes that name usable there."""
@@ -128,13 +156,6 @@ class Attacher:
         others = self._companions[folder].get(listed, ())
         members = tuple(self._members((os.path.join(folder, other), prefix + _respell(other, listed, base)) for other in others))
         return dataclasses.replace(file, members=members, snapshot=file) if members else file
-
-    def mentioned_folders(self, words: Set[str], below: str = "") -> Iterator[Attachment]:
-        """Yield the folders whose paths consist of the words, without their files, so that calls can write into them."""
-        for word in sorted(self._listings.subfolders(os.path.abspath(below)) & words):
-            if self._access.locate(name := below + word):
-                yield folder_named(name)
-                yield from () if os.path.islink(name) else self.mentioned_folders(words, name + "/")
 
     def _attach_string(self, text: str) -> Attachment | None:
         if is_on_other_server(text):

@@ -124,9 +124,14 @@ def strings_in(value: object) -> set[str]:
                 items = [*filter(_may_be_file_key, part), *part.values()] if isinstance(part, dict) else part
                 todo += ((item, in_settings) for item in items)
         elif not issubclass(kind, (type, FunctionType, MethodType, BuiltinFunctionType, ModuleType, CodeType, Path)) and not is_output_file(part):
-            in_settings = in_settings and (is_dataclass(kind) or kind.__name__.endswith("Namespace"))
+            in_settings = in_settings and is_record(kind)
             todo += ((item, in_settings) for item in gc.get_referents(part))
     return names
+
+
+def is_record(kind: type) -> bool:
+    """Report whether a class is typical for settings."""
+    return is_dataclass(kind) or kind.__name__.endswith("Namespace")
 
 
 def _may_be_file_key(key: object) -> bool:

@@ -107,7 +107,7 @@ class CallPickler:
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
         self._class_parts: dict[type, dict[int, object]] = {}
-        self._named: dict[int, tuple[object, list[Attachment]]] = {}  # by id(); the object keeps that in use
+        self._named: dict[int, tuple[object, list[Attachment], set[str]]] = {}  # by id(); the object keeps that in use
         self._overlaps: dict[tuple[_Value, _Value], bool] = {}
 
     def function(self, function: object, initializer: Callable[[], object] | None) -> Pickled:
@@ -182,7 +182,9 @@ class CallPickler:
             if id(value) not in self._named:
                 strings = strings_in(value)
                 self.files.check_argument(value, strings)
-                self._named[id(value)] = value, [file for name in filter(looks_like_path, strings) if (file := self.files.for_string(name))]
+                files = [file for name in filter(looks_like_path, strings) if (file := self.files.for_string(name))]
+                self._named[id(value)] = value, files, strings
+            self.files.add_values(self._named[id(value)][2])
         return [file for value in values for file in self._named[id(value)][1]]
 
 

@@ -1,6 +1,7 @@
 """Prepares the calls of one map or submit: pickles them, and collects the code, files and state that they need."""
 
 import dataclasses
+import os
 import pickle
 import re
 import sys
@@ -18,6 +19,7 @@ from ._distributions import editable_distribution, metadata_of, package_files
 from ._environ import EnvironUse
 from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, folder_named
+from ._folders import Folders
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._notice import info, warning
 from ._pickling import CallPickler, Pickled, name_of
@@ -52,6 +54,7 @@ class Preparer:
         self.unsent = Unsent(server, progress.note, settings.variables.names, settings.is_public, settings.leaves_windows)
         self._progress, self._notify, self._settings = progress, progress.note, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
+        self._folders = Folders(server, progress.note, settings.access, self._listings)
         self._generators: dict[int, object] = {}  # by id()
 
     def new_pickler(self) -> CallPickler:
@@ -74,11 +77,13 @@ class Preparer:
         spellings = _other_spellings(variables, scripts) if self._settings.leaves_windows else {}
         state = self._values.put(pickle.dumps(process_state(spellings | variables) | {
             "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
-        additions, lacks = self._additions(pickler, needed, scripts)
+        additions, lacks = self._additions(needed)
+        folders = self._folders.select(scripts, pickler.files.take_values())
         inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
-            attachments=(*stored.attachments, *inputs, *modules, state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
+            attachments=(*stored.attachments, *inputs, *modules, state,
+                         folder_named(".", [*folders, *additions, *_flatten(changed.attachments)])),
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -107,9 +112,13 @@ class Preparer:
         if self._settings.leaves_windows:
             lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES) for text in pickler.files.with_backslashes[:1]]
         given = {name for _, name in self._settings.inputs}
-        lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
+        lacks += [lack for lack in pickler.files.take_lacks()
+                  if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
         self.unsent.add(function, calls, scripts, lacks)
         return calls
+
+    def _is_empty_folder(self, name: str, among: tuple[Attachment, ...]) -> bool:
+        return any(folder.name == name for folder in among) and not self._listings.entries(os.path.abspath(name))
 
     def _store_attributes(self, pickler: CallPickler, variables: dict[str, str]) -> tuple[Dependencies, Attributes, Pickled]:
         """Pickle the changed attributes. A function among them may need further modules and attributes, so this repeats."""
@@ -126,12 +135,12 @@ class Preparer:
         for real, name in self._settings.inputs:
             yield folder_named(name) if real.is_dir() else pickler.files.with_companions(real, name, str(Path(name).absolute()))
 
-    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> tuple[list[Attachment], list[Lack]]:
-        """Return the folders that the code mentions, and the data and metadata of the packages that are sent as local modules.
+    def _additions(self, needed: Dependencies) -> tuple[list[Attachment], list[Lack]]:
+        """Return the data and metadata of the packages that are sent as local modules.
 
         The second list has the data that stays here, because its package is neither installed nor in an allowed folder.
         """
-        found = list(pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts))))
+        found: list[Attachment] = []
         lacks = []
         for module, path in _own_files(needed).items():
             if "." in module:
@@ -214,7 +223,9 @@ def _is_among(name: str, inputs: set[str]) -> bool:
 def _scripts(pickler: CallPickler, needed: Dependencies, in_arguments: set[FunctionType]) -> Iterator[Script]:
     for function in in_arguments | pickler.references.take_functions():
         if not is_library_file(function.__code__.co_filename):
-            yield script_of_function(function)
+            script, strings = script_of_function(function)
+            pickler.files.add_values(strings)
+            yield script
     for module, path in _own_files(needed).items():
         yield script_of_module(path, needed.files[module][1], path.stat().st_mtime_ns)
     if names := pickler.environ.read_names():

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import CellType, CodeType, FunctionType
 from typing import NamedTuple
 
-from ._files import looks_like_path, strings_in
+from ._files import is_record, looks_like_path, strings_in
 from ._imports import parse_module
 
 MAX_NAME_LENGTH = 300
@@ -21,7 +21,7 @@ class Script(NamedTuple):
     name: str
     text: str
     words: frozenset[str]  # the parts between slashes of its strings
-    version: int = 0  # changes with the code, but not with the values of its variables
+    version: int = 0  # changes with the code, but not with the values of its variables; 0 if the text stands for values only
     strings: frozenset[str] = frozenset()
 
 
@@ -30,20 +30,26 @@ def script_of_module(path: Path, name: str, modified: int) -> Script:
     return _script(name, parse_module(path, modified), hash((path, modified)))
 
 
-def script_of_function(function: FunctionType) -> Script:
-    """Return the function alone, because the rest of its file runs here. The values of its variables replace their names."""
+def script_of_function(function: FunctionType) -> tuple[Script, set[str]]:
+    """Return the function alone, because the rest of its file runs here. The values of its variables replace their names.
+
+    The set has the strings of its variables that the script lacks.
+    """
     code = function.__code__
     variables = {name: function.__globals__[name] for name in _names_in(code) if name in function.__globals__}
     variables |= {name: cell.cell_contents for name, cell in zip(code.co_freevars, function.__closure__ or ()) if not _is_empty(cell)}
-    literals, others = [], set()
+    literals, others, strings = [], set(), set()
     for name, value in sorted(variables.items()):
         if isinstance(value, str) and len(value) <= MAX_NAME_LENGTH:
             literals.append((name, repr(str(value))))
         elif isinstance(value, Path) and os.path.abspath(value) == os.getcwd():
             literals.append((name, "Path('.')"))
         elif isinstance(value, (list, tuple, dict)):
-            others |= {text for text in strings_in(value) if looks_like_path(text) or text.isupper()}  # files and variables
-    return _script_of_code(code, code.co_filename, tuple(literals), frozenset(others))
+            strings |= (found := strings_in(value))
+            others |= {text for text in found if looks_like_path(text) or text.isupper()}  # files and variables
+        elif isinstance(value, str) or is_record(type(value)):
+            strings |= strings_in(value)
+    return _script_of_code(code, code.co_filename, tuple(literals), frozenset(others)), strings - others
 
 
 def _is_empty(cell: CellType) -> bool:

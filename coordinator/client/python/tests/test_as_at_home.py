@@ -65,9 +65,7 @@ class Files(HomeTest):
 
     def test_inputs_may_be_an_empty_folder(self) -> None:
         Path("texts").mkdir()
-        self.assertFalse(self.call(os.path.isdir, "texts"))
-        self.assert_shown('use inputs=["texts"]')
-        self.stderr.truncate(0)
+        self.assertEqual(self.call(os.listdir, inputs=["texts"]).count("texts"), 1)
         self.assertEqual(self.call(os.listdir, "texts", inputs=["texts"]), [])
         self.assertNotIn("warning", self.stderr.getvalue())
         for option in ({"inputs": "texts/*.txt"}, {"wheels": "texts"}):

@@ -24,6 +24,8 @@ func (h *handle) answer() (any, error) {
 		return unsentEvent{start, missing}, err
 	case requestReview:
 		return reviewUnit(start, h.Path)
+	case requestFolders:
+		return selectFolders(start, h.Path)
 	case requestDescribe:
 		var j sent.Job
 		err := readDescription(h.Path, &j)
@@ -54,6 +56,9 @@ type work struct {
 	Scripts   []unsent.Script `json:"scripts"`
 	Variables []string        `json:"variables"`
 	Set       []string        `json:"set"` // the names of the client's variables, which may have changed since it started the server
+
+	// Values are the strings among the units' arguments, for the request folders.
+	Values []string `json:"values"`
 
 	// The fields below describe one unit's result, for a review.
 	Subject     string           `json:"subject"`

@@ -40,6 +40,7 @@ const (
 	requestReview     = "review"
 	requestCollect    = "collect"
 	requestDescribe   = "describe"
+	requestFolders    = "folders"
 )
 
 type request struct {
@@ -56,7 +57,7 @@ type request struct {
 
 // fileRequests returns the requests about the user's files, which older servers lack.
 func fileRequests() []string {
-	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview}
+	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders}
 }
 
 func (r *request) opens() bool {
@@ -106,7 +107,7 @@ func parseRequest(line []byte) (r request, err error) {
 	}
 	missing := ""
 	switch r.Request {
-	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview:
+	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders:
 		if r.Path == "" {
 			missing = "path"
 		} else if r.Request == requestCollect && r.Into == "" {
@@ -119,7 +120,8 @@ func parseRequest(line []byte) (r request, err error) {
 	case requestAck, requestCancel, requestDetach:
 	default:
 		return r, jobs.Errorf(jobs.Invalid,
-			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe or review", r.Request)
+			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review or folders",
+			r.Request)
 	}
 	if r.ID == "" {
 		missing = "id"
@@ -226,6 +228,13 @@ type reviewEvent struct {
 type describeEvent struct {
 	header
 	sent.Description
+}
+
+type foldersEvent struct {
+	header
+	Folders []string `json:"folders"` // relative to the client's folder; their parents exist too
+	Listed  []string `json:"listed"`  // the folders on whose entries the answer depends
+	Warning string   `json:"warning"` // empty unless a limit has left out a folder
 }
 
 type collectEvent struct {

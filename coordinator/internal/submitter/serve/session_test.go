@@ -57,6 +57,7 @@ type event struct {
 	Companions       map[string][]string
 	Missing          []unsent.Missing
 	Withheld         []withheldFile
+	Folders, Listed  []string
 
 	Observation                    string
 	Observed, Unsettled, Mentioned []unsent.Missing

@@ -1,0 +1,28 @@
+package serve
+
+import (
+	"os"
+
+	"idlegrid/jobs/folders"
+)
+
+// selectFolders finds the folders that a client's units get without their files.
+func selectFolders(start header, path string) (foldersEvent, error) {
+	w, err := readWork(path)
+	if err != nil {
+		return foldersEvent{}, err
+	}
+	job := folders.Job{FS: os.DirFS(w.Dir), Values: [][]string{w.Values}, RunsPartlyAtHome: true, Unmentioned: folders.NoOthers, Room: folders.MaxBytes}
+	for _, script := range w.Scripts {
+		job.Code = append(job.Code, folders.Code{Text: script.Text})
+	}
+	selection := folders.Select(job)
+	e := foldersEvent{header: start, Folders: []string{}, Listed: selection.Listed}
+	for _, folder := range selection.Folders {
+		e.Folders = append(e.Folders, folder.Path)
+	}
+	if selection.Omitted != "" {
+		e.Warning = folders.LimitWarning(selection.Omitted)
+	}
+	return e, nil
+}
