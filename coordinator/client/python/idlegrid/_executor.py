@@ -103,7 +103,7 @@ class Executor(concurrent.futures.Executor):
             self._server.close()
             raise
         self._sent = Sent(self._server, self._progress, variables.names, Destination(local, context, group),
-                          input_patterns + wheel_patterns, wheel_files)
+                          access, input_patterns + wheel_patterns, wheel_files)
         self._preparer = Preparer(self._server, self._progress, for_calls)
         policy = Policy(trust_results, local, replace_files, max_workers)
         self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)
@@ -187,7 +187,8 @@ class Executor(concurrent.futures.Executor):
     def _admit(self, function: Function, ask: bool = True) -> None:
         """Check that a function's files may be sent, and that its packages exist."""
         self._sent.add(function, ask)
-        self._environment.require(function.distributions, set(function.references.modules), lambda names: self._sent.add_packages(names, ask))
+        self._environment.require(function.distributions, set(function.references.modules),
+                                  lambda names: self._sent.add_packages(names, function, ask))
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object, snapshot: Snapshot) -> Future[T]:
         [call] = self._preparer.prepare(pickler, fn, [arguments], snapshot, name_of(timed_as))

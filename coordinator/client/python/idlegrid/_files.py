@@ -50,6 +50,7 @@ class Attachment:
     stamp: Stamp | None = None  # set if path is the user's own file
     snapshot: "Attachment | None" = None  # keeps the copy at path
     is_executable: bool = False
+    source: Path | None = None  # the real path of the user's file from which it comes
     members: tuple["Attachment", ...] = ()  # a file's companions, or everything below a folder; those have no members
 
     def has_changed(self) -> bool:
@@ -191,10 +192,10 @@ class ValueStore:
         is_executable = os.name == "posix" and bool(status.st_mode & stat.S_IXUSR) and _is_program(path)
         if status.st_size > MAX_SNAPSHOT_BYTES:
             key = hashlib.sha256(ascii((path, stamp)).encode()).hexdigest()[:32]
-            file = Attachment(key, path, status.st_size, name, stamp, is_executable=is_executable)
+            file = Attachment(key, path, status.st_size, name, stamp, is_executable=is_executable, source=path)
         else:
             copy = self.put(path.read_bytes())
-            file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy, is_executable=is_executable)
+            file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy, is_executable=is_executable, source=path)
         if is_settled(stamp[1], stamp[2]):
             self._files[path, name, stamp] = file
         return file
@@ -234,6 +235,11 @@ class FileAccess:
                 if hidden or not (has_dot or _has_hidden_attribute(real, root)):
                     return real, name.as_posix()
         return None
+
+    def is_in_allowed_folder(self, real: Path) -> bool:
+        """A folder that contains the current one counts only for the files outside that, because the others do not need it."""
+        return any(real.is_relative_to(folder) and not (below_current_folder(real) and Path.cwd().resolve().is_relative_to(folder))
+                   for folder in self._allowed)
 
     def locate_inputs(self, patterns: Iterable[PathLike]) -> list[tuple[Path, str]]:
         files = []

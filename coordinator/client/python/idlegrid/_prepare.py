@@ -80,6 +80,9 @@ class Preparer:
         additions, lacks = self._additions(needed)
         folders = self._folders.select(scripts, pickler.files.take_values())
         inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
+        passed = [file for pickled in arguments for file in pickled.attachments if file.name]
+        captured = pickler.captured_by(in_arguments) if passed else set()  # With joblib and Dask, the user's function is an argument.
+        in_variables, passed = [file for file in passed if file in captured], [file for file in passed if file not in captured]
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state,
@@ -91,11 +94,12 @@ class Preparer:
                       *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
             user_files={
                 "matches inputs=": inputs,
-                f"an argument of {name} has its path": [file for pickled in arguments for file in pickled.attachments if file.name],
-                f"a variable of {name} has its path": [*stored.attachments, *changed.attachments],
+                f"an argument of {name} has its path": passed,
+                f"a variable of {name} has its path": [*stored.attachments, *changed.attachments, *in_variables],
                 "an imported module": [file for file in modules if not file.name.startswith(f"{__package__}/")],
                 "part of an imported package": additions,
             },
+            chosen=[*inputs, *passed, *pickler.bound],
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce_attributes(attributes)
@@ -148,7 +152,7 @@ class Preparer:
             if distribution := editable_distribution(module, path, tuple(sys.path)):
                 for name, data in metadata_of(distribution):
                     copy = self._values.put(data)
-                    found.append(dataclasses.replace(copy, name=name, snapshot=copy))
+                    found.append(dataclasses.replace(copy, name=name, snapshot=copy, source=path))
             # In the current folder, inputs= can choose a package's data.
             if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
                 may_send = distribution or self._settings.access.locate(path.parent, hidden=True)

@@ -1,6 +1,7 @@
 """Turns calls into jobs, and results into completed futures. One thread owns all state; other threads post actions to it."""
 
 import contextlib
+import copy
 import functools
 import queue
 import re
@@ -297,7 +298,9 @@ class Scheduler:
         job.is_short_lived = not self._may_take_long(job)
         try:
             self._unsent.report()
+            environment = copy.copy(self._environment)  # Another thread may add packages after the check.
             if not self._local:
+                self._sent.check_unasked(call.function for unit in units for call in unit.calls)
                 self._sent.report()
             if changed := job.calls_with_changed_files():
                 for call, file in changed:
@@ -307,7 +310,7 @@ class Scheduler:
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             keep = {"keep": "1d"} if job.is_short_lived else {}
-            path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
+            path, allow = write_job(job.folder, units, {"name": job.name, **keep}, environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:

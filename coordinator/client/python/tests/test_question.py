@@ -47,7 +47,7 @@ class Questions(GridTest):
         with self.executor() as grid:
             self.assertRaisesRegex(idlegrid.GridError, "not sent, because .*vault/token.txt", grid.submit, f)
             self.assertEqual(grid.submit(eval, "__import__('importlib.util').util.find_spec('vault') is None").result(), True)
-            grid._sent.add_packages(["vault"], ask=False)  # as for a named map that is already on the grid
+            grid._sent.add_packages(["vault"], mock.Mock(), ask=False)  # as for a named map that is already on the grid
             self.assertRaisesRegex(idlegrid.GridError, "not sent, because .*vault/token.txt", grid.submit, abs, 1)
         self.answer = "y\n"
         with self.executor() as grid:

@@ -34,7 +34,7 @@ class Announcements(GridTest):
     def test_private_files_get_a_warning_first_and_last(self):
         sys.path.insert(0, str(self.project / "src"))
         function = self.cell("import pathlib, shop\nDATA = pathlib.Path('data')\nf = lambda options: [DATA, shop] and 1")["f"]
-        lines = self.messages(function, argparse.Namespace(unused="token.json"), progress=False)
+        lines = self.messages(function, argparse.Namespace(unused="token.json"), progress=False, allow=["src", "data"])
         self.assertEqual(lines[-2:], ["earlier in this run:", lines[0]])
         for text in ["shop/credentials.json (part of an imported package)", "data/private/pay.csv (in the folder data)", "token.json (an argument"]:
             self.assertIn(text, lines[0])
