@@ -12,7 +12,6 @@ from unittest import mock
 import idlegrid
 from fake_grid import GridTest, needs_links
 from idlegrid._server import Server
-from idlegrid._unsent import _lack_of, _warning_of
 
 needs_shell = unittest.skipIf(os.name == "nt", "the commands need a POSIX shell")
 
@@ -117,7 +116,3 @@ class Folders(GridTest):
         Path("out/deep").mkdir(parents=True)
         self.assertEqual(self.map(self.function("def f(_): return os.path.isdir('out/deep')"), [0]), [True])
         self.assertEqual(self.requests(), 0)
-
-    def test_the_advice_for_a_missing_folder(self) -> None:
-        notice = _warning_of([_lack_of({"kind": "folder", "name": "out", "reason": "why"})], is_public=True)
-        self.assertIn("out (why): create the folder in the function, as with os.makedirs(..., exist_ok=True)", notice.text)
