@@ -21,9 +21,9 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/node"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/notice"
@@ -74,45 +74,34 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 func (c *Client) Close() error { return c.grid.Close() }
 
 // Submit checks a job.yaml, solves its packages, uploads its files and submits it. Mistakes in the file are returned as
-// manifest.Problems.
+// manifest.Problems. Submit refuses a job that sources or imports a file which looks private, unless its inputs name that file.
 func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
-	file, err := jobfile.Read(nil, path, c.allow...)
+	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{Notify: c.notify, Allow: c.allow, OnEntries: c.noteMissing})
 	if err != nil {
-		return nil, err
-	}
-	missing, review, err := file.Missing()
-	if err != nil {
-		return nil, err
-	}
-	if list, named := jobfile.DescribeMissing(missing); len(named) > 0 {
-		c.notify(notice.Warningf("the units will not have %s", list))
-	}
-	if list, named := jobfile.DescribeMissing(review.Mentioned); len(named) > 0 {
-		c.notify(notice.Infof("%s%s", jobfile.MentionedNote, list))
-	}
-	if err := file.Prepare(ctx, true, c.notify); err != nil {
 		return nil, err
 	}
 	if err := c.grid.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
-	submitted, err := job.Submit(ctx, c.grid, file, job.SubmitOptions{Notify: c.notify, Announce: c.announce})
+	announce := func(upload sent.Description) { c.notify(notice.Infof("sending %s", upload.Summary)) }
+	submitted, err := job.Submit(ctx, c.grid, d, job.SubmitOptions{Notify: c.notify, Announce: announce})
 	if err != nil {
 		return nil, err
 	}
-	if err := results.UserWritten().SaveReview(submitted.Job.Label().ID, review); err != nil {
+	if err := results.UserWritten().SaveReview(submitted.Job.Label().ID, d.Review); err != nil {
 		c.notify(notice.Infof("%v", err))
 	}
 	return &Job{client: c, job: submitted.Job}, nil
 }
 
-func (c *Client) announce(j sent.Job) error {
-	d := sent.Describe(j)
-	if d.Warning != "" {
-		c.notify(notice.Warningf("%s", d.Warning))
+func (c *Client) noteMissing(d *draft.Draft) {
+	certain, mayBeOutputs := d.Missing()
+	if list, named := draft.DescribeMissing(certain); len(named) > 0 {
+		c.notify(notice.Warningf("the units will not have %s", list))
 	}
-	c.notify(notice.Infof("sending %s", d.Summary))
-	return nil
+	if list, named := draft.DescribeMissing(mayBeOutputs); len(named) > 0 {
+		c.notify(notice.Infof("%s%s", draft.MentionedNote, list))
+	}
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

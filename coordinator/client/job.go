@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
@@ -85,7 +85,7 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 		return p, err
 	}
 	if report.Lacking != nil && len(report.Lacking.Mentioned) > 0 {
-		list, _ := jobfile.DescribeMissing(report.Lacking.Mentioned)
+		list, _ := draft.DescribeMissing(report.Lacking.Mentioned)
 		j.client.notify(notice.Warningf("the units did not have %s", list))
 	}
 	p.Partial = j.job.Partial()

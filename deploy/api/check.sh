@@ -24,6 +24,7 @@ accepted=(
   '- \./proto/grid/v1\.[A-Za-z]+Client\.[A-Za-z]+: added'
   # These packages are not part of the API. No internal folder is visible to both jobs/ and coordinator/.
   '- \./jobs/calls\..*'
+  '- \./jobs/folders\..*'
   '- \./jobs/notice\..*'
   # Nor are these, which agent/ and coordinator/ share.
   '- \./jobs/backoff\..*'

@@ -152,7 +152,7 @@ func (s *selector) mentions() *mentions {
 func (s *selector) visit(parent candidate) {
 	s.Listed = append(s.Listed, parent.Path)
 	var subfolders []fs.DirEntry
-	for _, e := range list(s.FS, parent.Path, 0) {
+	for _, e := range List(s.FS, parent.Path, 0) {
 		if e.IsDir() || e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0 && !parent.behindLink { // Links may form a cycle.
 			subfolders = append(subfolders, e)
 		}

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// list returns a folder's entries in any order, or at most limit of them if that is positive. An unreadable folder has none: the job
+// List returns a folder's entries in any order, or at most limit of them if that is positive. An unreadable folder has none: the job
 // may lie beside folders of other users.
-func list(fsys fs.FS, dir string, limit int) (entries []fs.DirEntry) {
+func List(fsys fs.FS, dir string, limit int) (entries []fs.DirEntry) {
 	f, err := fsys.Open(dir)
 	if err != nil {
 		return nil
@@ -29,7 +29,7 @@ func isFolder(fsys fs.FS, name string) bool {
 // IsEmpty reports whether a folder has at most a few hidden entries, such as .gitkeep.
 func IsEmpty(fsys fs.FS, dir string) bool {
 	const few = 8
-	entries := list(fsys, dir, few)
+	entries := List(fsys, dir, few)
 	return len(entries) < few && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
 }
 

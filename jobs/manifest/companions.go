@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/folders"
 )
 
 // companionRule lists the files that programs look for beside a file, without being told their names.
@@ -118,17 +120,14 @@ func (f *companionFinder) candidatesIn(dir string) map[string][]string {
 		return candidates
 	}
 	isCandidate := func(name string) bool { return f.endings[lastEnding(strings.ToLower(name))] }
-	var entries []fs.DirEntry
-	if job, ok := f.fsys.(linkFS); !ok || job.mayContain(dir, isCandidate) {
-		entries, _ = fs.ReadDir(f.fsys, dir) // A folder may allow opening its files, but not listing them.
-	}
+	entries := slices.DeleteFunc(folders.List(f.fsys, dir, 0), func(e fs.DirEntry) bool { return e.IsDir() || !isCandidate(e.Name()) })
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, e := range entries {
-		if name := strings.ToLower(e.Name()); !e.IsDir() && isCandidate(name) {
-			if candidates == nil {
-				candidates = map[string][]string{}
-			}
-			candidates[name] = append(candidates[name], e.Name())
+		if candidates == nil {
+			candidates = map[string][]string{}
 		}
+		name := strings.ToLower(e.Name())
+		candidates[name] = append(candidates[name], e.Name())
 	}
 	f.folders[dir] = candidates
 	return candidates

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/folders"
 )
 
 // isGlob reports whether a path names files by pattern.
@@ -108,6 +110,7 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 	case !e.IsDir(): // Links may form a cycle.
 		g.links = append(g.links, name)
 	case isTemporary(name): // It gets no note, because it may hold this command's own standard input.
+	case e.Name() == "__pycache__": // Python rebuilds it, and a direct run must not change the job.
 	case holdsResults(g.fsys, name) || (name == "units" || name == "combined") && holdsResults(g.fsys, "."):
 		g.results = append(g.results, name)
 	default:
@@ -124,15 +127,7 @@ func isTemporary(dir string) bool { return strings.HasPrefix(path.Base(dir), Tem
 
 // holdsResults reports whether a folder is a results folder of gridctl. Earlier results are no inputs unless they are named.
 func holdsResults(fsys fs.FS, dir string) bool {
-	if isTemporary(dir) { // Another command may be creating or deleting it.
-		return true
-	}
-	job, err := fs.Stat(fsys, path.Join(dir, "job.json"))
-	if err != nil || !job.Mode().IsRegular() {
-		return false
-	}
-	units, err := fs.Stat(fsys, path.Join(dir, "units"))
-	return err == nil && units.IsDir()
+	return isTemporary(dir) || folders.HoldsResults(fsys, dir) // Another command may be creating or deleting a temporary one.
 }
 
 // follow follows a link. One that is broken or leads outside counts as a file, so that it is reported when the files are checked.

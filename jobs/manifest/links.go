@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -110,21 +111,35 @@ func (r *linkRoot) Stat(name string) (fs.FileInfo, error) { return inRoot(r, nam
 
 func (r *linkRoot) FS() fs.FS { return linkFS{r} }
 
-// mayContain returns false if no name in a folder matches. That is much cheaper than ReadDir, which in an os.Root examines each file.
-func (r *linkRoot) mayContain(dir string, matches func(name string) bool) bool {
-	f, err := r.Open(dir)
-	if err != nil {
-		return true
-	}
-	defer f.Close() // It was only read.
-	names, err := f.Readdirnames(-1)
-	return err != nil || slices.ContainsFunc(names, matches)
-}
-
 type linkFS struct{ *linkRoot }
 
 func (f linkFS) Open(name string) (fs.File, error) {
-	return inRoot(f.linkRoot, name, func(root *os.Root, name string) (fs.File, error) { return root.FS().Open(name) })
+	return inRoot(f.linkRoot, name, func(root *os.Root, name string) (fs.File, error) {
+		file, err := root.FS().Open(name)
+		if err != nil {
+			return nil, err
+		}
+		return reopenFolder(file, filepath.Join(root.Name(), name)), nil
+	})
+}
+
+// reopenFolder opens a folder again by its path, because listing one that an os.Root has opened examines each of its files. It returns
+// any other file as it is, and also a folder to which the path no longer leads.
+func reopenFolder(file fs.File, path string) fs.File {
+	opened, err := file.Stat()
+	if err != nil || !opened.IsDir() || runtime.GOOS == "windows" { // A listing there has the files' attributes anyway.
+		return file
+	}
+	again, err := os.Open(path + "/.")
+	if err != nil {
+		return file
+	}
+	if info, err := again.Stat(); err != nil || !os.SameFile(opened, info) {
+		_ = again.Close() // It was not even read.
+		return file
+	}
+	_ = file.Close() // The same.
+	return again
 }
 
 // inRoot applies an operation to a path in the folder to which its links lead. The operation always goes through an os.Root, so a

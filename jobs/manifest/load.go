@@ -7,7 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/goccy/go-yaml/ast"
+
 	"idlegrid/jobs"
+	"idlegrid/jobs/calls"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -45,6 +49,8 @@ type Spec struct {
 	Scripts []string
 	// Calls lists the programs that the commands are known to start, in order of appearance.
 	Calls []Call
+	// FolderReasons has a phrase for each of Job.Folders that job.yaml does not name, such as "mentioned by the job".
+	FolderReasons map[string]string
 	// Described are the files from which the units are made, such as their table.
 	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
@@ -52,6 +58,7 @@ type Spec struct {
 	// Info describes routine decisions, such as the header of a split file. They are not warnings.
 	Info []string
 
+	followed    calls.List        // see Followed
 	allowed     []allowedFolder   // see Options.Allow
 	implicit    map[string]bool   // inputs that job.yaml does not name: Imports and companion files
 	called      map[string]bool   // those of Imports that a command runs or sources
@@ -105,6 +112,11 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 		r.Add(problem)
 		return nil, r.Problems
 	}
+	return o.load(r, body, dir)
+}
+
+// load checks a job's keys, and everything that they name in dir.
+func (o Options) load(r *yamlfile.Reader, body ast.Node, dir string) (*Spec, error) {
 	allowed, err := resolveAllowed(o.Allow)
 	if err != nil {
 		r.Add(&Problem{Message: err.Error()})
@@ -117,7 +129,7 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	}
 	defer d.close()
 	l := loader{
-		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, gridLimits: o.GridLimits, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
+		Reader: r, dir: d, options: o, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
 		spec: &Spec{
 			Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{},
 			implicit: map[string]bool{}, companionOf: map[string]string{}, entries: map[string]string{}, valueFiles: map[string]int64{},
@@ -146,10 +158,10 @@ func readText(from io.Reader) ([]byte, error) {
 // loader fills in a Spec, field by field.
 type loader struct {
 	*yamlfile.Reader
-	dir   *folder
-	check ProgramCheck
-	spec  *Spec
-	top   yamlfile.Field // the whole document, where what is missing is reported
+	dir     *folder
+	options Options
+	spec    *Spec
+	top     yamlfile.Field // the whole document, where what is missing is reported
 
 	table     *Table
 	hasValues bool              // the units come from files, parameters, a table or lines
@@ -158,12 +170,11 @@ type loader struct {
 	shared    map[string]string // shared input → the entry that named it
 	perUnit   map[string]bool   // files that some units see
 
-	readWorkbook WorkbookReader    // may be nil
-	gridLimits   bool              // see Options
-	origins      map[string]origin // by column
+	origins map[string]origin // by column
 
-	emptyFolders []emptyFolder // that inputs names
-	scriptText   string        // of the scripts that the job runs or imports
+	emptyFolders []emptyFolder  // that inputs names
+	scripts      []folders.Code // that the job runs or imports
+	scriptText   string         // of all those scripts
 	skipped      []skippedFiles
 }
 
@@ -199,7 +210,7 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Bundle = l.bundle(f["bundle"], j.Units)
 	j.Memory, j.MemoryCeiling = l.memory(f["memory"])
 	j.Timeout, j.TimeoutIsDefault = l.timeout(f["timeout"]), !f["timeout"].Present()
-	if !l.gridLimits {
+	if !l.options.GridLimits {
 		j.UseFixedLimits()
 	}
 	j.Checkpoint = l.checkpoint(f["checkpoint"])

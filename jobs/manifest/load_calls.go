@@ -3,8 +3,10 @@ package manifest
 import (
 	"cmp"
 	"io/fs"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"idlegrid/jobs/calls"
 )
@@ -25,6 +27,7 @@ func (l *loader) followCommands(isFile func(name string) bool) (list calls.List)
 		job := l.unitCommand()
 		job.IsFile, job.Read = isFile, read
 		list = calls.Follow(job)
+		l.addFunctions(list.Functions)
 	}
 	if j.Combine != nil && j.Combine.Native {
 		combine := calls.Follow(calls.Job{Words: j.Combine.Args, Units: 1, Values: func(uint64) []string { return nil }, IsFile: isFile, Read: read})
@@ -32,6 +35,21 @@ func (l *loader) followCommands(isFile func(name string) bool) (list calls.List)
 		list.Doubt = cmp.Or(list.Doubt, combine.Doubt)
 	}
 	return list
+}
+
+// Followed returns all that is known about the job's calls. It is for gridctl, and its type may change in any release.
+func (s *Spec) Followed() calls.List { return s.followed }
+
+// addFunctions adds some of Options.Functions to the job's variables.
+func (l *loader) addFunctions(names []string) {
+	j := &l.spec.Job
+	for _, name := range names {
+		variable := calls.FunctionVariable(name)
+		i, isSet := slices.BinarySearchFunc(j.Env, variable, func(v EnvVar, name string) int { return strings.Compare(v.Name, name) })
+		if !isSet {
+			j.Env = slices.Insert(j.Env, i, EnvVar{Name: variable, Value: strings.ReplaceAll(l.options.Functions[variable], "${", "$${")})
+		}
+	}
 }
 
 // unitCommand returns the units' command and variables, with a placeholder for each column and for the unit's number.
@@ -42,6 +60,7 @@ func (l *loader) unitCommand() calls.Job {
 		anyUnit[c.Name], env[c.Variable()] = calls.Placeholder(i), calls.Placeholder(i)
 	}
 	words, variables := anyUnit.Command(j)
+	maps.Copy(env, l.options.Functions)
 	for _, v := range variables {
 		env[v.Name] = v.Value
 	}
@@ -53,11 +72,15 @@ func (l *loader) unitCommand() calls.Job {
 // noteUnfollowed points out the calls whose scripts or packages the units may lack.
 func (l *loader) noteUnfollowed(list calls.List) {
 	if len(list.Activated) > 0 && l.spec.environment == nil {
-		l.note("the job activates the environment %s, whose packages are not sent: list them with packages: or environment:, or with -p", list.Activated[0])
+		l.note("%s", activationNote(list.Activated[0]))
 	}
 	if list.Doubt != "" && l.mayLackScripts() {
 		l.note("cannot tell which code %s runs: send its scripts and their modules with inputs: or --input", list.Doubt)
 	}
+}
+
+func activationNote(environment string) string {
+	return "the job activates the environment " + environment + ", whose packages are not sent: list them with packages: or environment:, or with -p"
 }
 
 // mayLackScripts reports whether the job's folder has a script that is not sent, or is too large to tell.

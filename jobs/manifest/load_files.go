@@ -50,8 +50,8 @@ func (l *loader) program(f yamlfile.Field) string {
 	if l.spec.checked[name] == digest {
 		return name
 	}
-	if l.check != nil {
-		if err := l.check(name, wasm); err != nil {
+	if l.options.Check != nil {
+		if err := l.options.Check(name, wasm); err != nil {
 			l.Wrong(f, yamlfile.OneLine(err.Error()), jobs.HintOf(err))
 			return ""
 		}

@@ -1,37 +1,22 @@
 package manifest
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
+	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/yamlfile"
 )
 
 const (
-	// maxFoundFolderBytes bounds the names of the empty folders that a job gets without naming them, because a manifest is small.
-	maxFoundFolderBytes = 2048
-	// maxFolderDepth bounds the search for empty folders.
-	maxFolderDepth = 4
+	// AllFolders is the entry of the key folders that stands for the visible folders beside job.yaml.
+	AllFolders = "*"
+	// manifestReserve is the part of a manifest that selected folders leave for its blobs, its group and the units of a retry.
+	manifestReserve = 2 << 10
 )
-
-// createsFolder matches a statement that creates a folder, in a shell, Python or R.
-var createsFolder = lazy.Regexp(`[^;&\n]*(mkdir|makedirs|dir\.create)[^;&\n]*`)
-
-// stringOrComment matches a string as its first group, or a comment.
-var stringOrComment = lazy.Regexp(`("[^"\n]*"|'[^'\n]*')|(?:^|[\s;])#.*`)
-
-// endsPathIn reports whether name is the whole last element of a path in text.
-func endsPathIn(text, name string) bool {
-	return strings.Contains(text, name) &&
-		regexp.MustCompile(`(^|[^\pL\pN_.-])`+regexp.QuoteMeta(strings.ToValidUTF8(name, "\ufffd"))+`/?($|[\s"'),}|>\\]|\.mkdir)`).MatchString(text)
-}
 
 // emptyFolder is an empty folder that an entry of inputs names or contains.
 type emptyFolder struct {
@@ -40,46 +25,103 @@ type emptyFolder struct {
 	alone bool // the entry names no file
 }
 
-// folders decides which folders exist in a unit without any input: those that job.yaml names, and the project's empty ones.
+// folders decides which folders exist in a unit without any input: those that job.yaml names, and those that package folders selects.
 func (l *loader) folders(f yamlfile.Field) {
 	l.detectOutputFolders()
-	var named, found []string
+	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes, DeliveryOf: l.options.DeliveryOf}
 	for _, item := range l.oneOrMany(f) {
-		if name, ok := l.path(item); ok && l.requireNative(item) && l.checkFolderName(item, name) {
-			named = append(named, name)
+		switch name, ok := l.path(item); {
+		case !ok || !l.requireNative(item):
+		case name == AllFolders:
+			job.Unmentioned = folders.TopLevel
+		case l.checkFolderName(item, name):
+			job.Named = append(job.Named, name)
 		}
 	}
 	for _, e := range l.emptyFolders {
 		switch {
 		case !e.alone:
-			found = append(found, e.name)
+			job.InInputs = append(job.InInputs, e.name)
 		case l.runsNative():
-			named = append(named, e.name)
+			job.Named = append(job.Named, e.name)
 		default:
 			l.Wrong(e.item, fmt.Sprintf("%q is an empty folder", yamlfile.Clip(e.name)), "a WebAssembly program must create its folders itself")
 		}
 	}
-	j := &l.spec.Job
-	if !l.runsNative() {
-		return
+	if l.runsNative() && len(l.Problems) == 0 {
+		l.selectFolders(job)
 	}
-	text := strings.Join(slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, []string{l.scriptText}), "\n")
-	isMentioned := func(name string) bool { return strings.Contains(text, path.Base(name)) }
-	creations := strings.Join(createsFolder().FindAllString(stringOrComment().ReplaceAllString(text, "$1"), -1), "\n")
-	isCreated := func(name string) bool { return endsPathIn(creations, path.Base(name)) } // mkdir would fail on it.
-	found = append(found, l.dir.findEmptyFolders(".", isMentioned, maxFolderDepth)...)
-	found = l.limitFolders(slices.DeleteFunc(found, isCreated), isMentioned)
+}
 
-	// Older agents create no folders. They can still run a job that merely lies beside one.
-	if len(named) > 0 || slices.ContainsFunc(found, isMentioned) {
+func (l *loader) selectFolders(job folders.Job) {
+	j := &l.spec.Job
+	j.Folders = slices.Compact(slices.Sorted(slices.Values(job.Named)))
+	size, _, _ := j.sizes()
+	job.Room = folders.MaxBytes
+	for _, name := range j.Folders {
+		job.Room -= folders.Size(name)
+	}
+	job.Room = min(job.Room, MaxSize-manifestReserve-size)
+	job.Code, job.HasInputs = append(l.scripts, folders.Code{Text: l.commandText(), IsShell: true}), l.foldersWithInputs()
+	for _, c := range l.table.Columns {
+		job.Values = append(job.Values, c.Values)
+	}
+	selection := folders.Select(job)
+	if selection.Omitted != "" {
+		l.note("%s", folders.LimitWarning(selection.Omitted))
+	}
+	// Older agents create no folders. They can still run a job that merely lies beside an empty one.
+	isNeeded := len(j.Folders) > 0
+	l.spec.FolderReasons = map[string]string{}
+	for _, f := range selection.Folders {
+		if validPath(f.Path) {
+			j.Folders, l.spec.FolderReasons[f.Path] = append(j.Folders, f.Path), f.Reason.String()
+			isNeeded = isNeeded || f.Reason != folders.Empty
+		}
+	}
+	if slices.Sort(j.Folders); isNeeded {
 		j.Features = append(j.Features, featureFolders)
 	}
-	j.Folders = slices.Compact(slices.Sorted(slices.Values(append(named, found...))))
+}
+
+// commandText returns the job's commands, outputs and variables, with a line for each word.
+func (l *loader) commandText() string {
+	j := &l.spec.Job
+	lines := slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, j.RestartFiles)
+	if j.Combine != nil {
+		lines = append(lines, j.Combine.Args...)
+	}
+	for _, v := range j.Env {
+		lines = append(lines, v.Value)
+	}
+	// The name of a placeholder, such as ${data}, mentions no folder. Its values may.
+	unknown := Values{}
+	for _, name := range l.placeholderNames() {
+		unknown[name] = "$_"
+	}
+	for i, line := range lines {
+		lines[i] = unknown.Expand(line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// foldersWithInputs returns the folders that have an input at any depth.
+func (l *loader) foldersWithInputs() map[string]bool {
+	found := map[string]bool{}
+	for _, names := range []func(func(string) bool){maps.Keys(l.shared), maps.Keys(l.perUnit)} {
+		for name := range names {
+			for end := strings.LastIndexByte(name, '/'); end > 0 && !found[name[:end]]; end = strings.LastIndexByte(name[:end], '/') {
+				found[name[:end]] = true
+			}
+		}
+	}
+	return found
 }
 
 func (l *loader) checkFolderName(item yamlfile.Field, name string) bool {
 	if name == "." || strings.Contains(name, "${") || isGlob(name) && !l.dir.isFolder(name) {
-		l.Wrong(item, fmt.Sprintf("%q is not the name of a folder", yamlfile.Clip(name)), "name each folder, without placeholders or globs")
+		l.Wrong(item, fmt.Sprintf("%q is not the name of a folder", yamlfile.Clip(name)),
+			`name each folder, without placeholders or globs, or write "*" for all that are beside job.yaml`)
 		return false
 	}
 	for part := name; part != "."; part = path.Dir(part) {
@@ -89,51 +131,4 @@ func (l *loader) checkFolderName(item yamlfile.Field, name string) bool {
 		}
 	}
 	return true
-}
-
-// limitFolders returns as many folders as fit into a manifest, starting with the preferred ones.
-func (l *loader) limitFolders(all []string, prefer func(string) bool) (kept []string) {
-	all = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(name string) bool { return !validPath(name) })
-	others := slices.DeleteFunc(slices.Clone(all), prefer)
-	preferred := slices.DeleteFunc(all, func(name string) bool { return !prefer(name) })
-	bytes := 0
-	for _, name := range append(preferred, others...) {
-		if bytes += len(name) + 3; bytes > maxFoundFolderBytes {
-			l.note("there are too many empty folders to create them all in each unit, such as %s: list the needed ones in folders", name)
-			break
-		}
-		kept = append(kept, name)
-	}
-	return kept
-}
-
-// findEmptyFolders returns the folders in dir that have no visible entry. It searches deeper only in those that enter accepts,
-// because a job may lie in a very large tree.
-func (d *folder) findEmptyFolders(dir string, enter func(string) bool, depth int) (empty []string) {
-	entries, err := fs.ReadDir(d.root.FS(), dir)
-	if err != nil {
-		return nil // No input needs this folder, so it may be unreadable.
-	}
-	for _, e := range entries {
-		switch name := path.Join(dir, e.Name()); {
-		case !e.IsDir() || !isVisible(e) || holdsResults(d.root.FS(), name):
-		case d.isEmptyFolder(name):
-			empty = append(empty, name)
-		case depth > 1 && enter(name):
-			empty = append(empty, d.findEmptyFolders(name, enter, depth-1)...)
-		}
-	}
-	return empty
-}
-
-// isEmptyFolder reports whether a folder has at most a few hidden entries, such as .gitkeep.
-func (d *folder) isEmptyFolder(name string) bool {
-	const few = 8
-	f, err := d.root.Open(name)
-	if err != nil {
-		return false
-	}
-	defer f.Close() // It was only read.
-	entries, err := f.ReadDir(few)
-	return (err == nil || errors.Is(err, io.EOF)) && len(entries) < few && !slices.ContainsFunc(entries, isVisible)
 }

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/internal/imports"
 )
 
@@ -27,16 +28,19 @@ func (l *loader) imports() {
 			l.note("%s %v, so the modules that it imports are not sent", name, err)
 		} else if !isRead[name] {
 			l.spec.Scripts, isRead[name] = append(l.spec.Scripts, name), true
-			text.Write(source[:min(len(source), maxScript-text.Len())])
+			start := text.Len()
+			text.Write(source[:min(len(source), maxScript-start)])
+			l.addScript(name, text.String()[start:])
 		}
 		return source
 	}}
 	list := l.followCommands(project.IsFile)
+	l.spec.followed = list
 	for _, c := range list.Calls {
 		l.spec.Calls = append(l.spec.Calls, Call{c.Program, c.Script, c.Module, c.Code})
 	}
 	// A compiled program is sent only if the job names it, because a script may build its own.
-	list.Calls = slices.DeleteFunc(list.Calls, func(c calls.Call) bool { return c.Language == "" && !l.isSent(c.Script) })
+	list.Calls = slices.DeleteFunc(slices.Clone(list.Calls), func(c calls.Call) bool { return c.Language == "" && !l.isSent(c.Script) })
 	loaded := project.LoadedBy(list.Calls...)
 	loaded = append(loaded, project.LoadedBy(l.scriptsNamedIn(append(l.shellTexts(), text.String()))...)...)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
@@ -47,6 +51,12 @@ func (l *loader) imports() {
 	l.scriptText = text.String()
 	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
+}
+
+func (l *loader) addScript(name, text string) {
+	language := calls.LanguageOfFile(name, text)
+	isPlain := language == "" && !calls.IsNotebook(name) && !strings.HasPrefix(text, "#!") && !strings.Contains(text, "\x00") // A shell runs it.
+	l.scripts = append(l.scripts, folders.Code{Text: text, IsShell: language == calls.Shell || isPlain})
 }
 
 // readCode returns the start of a script, or the code in the start of a notebook.

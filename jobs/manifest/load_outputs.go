@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
@@ -52,7 +53,7 @@ func (l *loader) writtenFiles(key string, item yamlfile.Field, example string) (
 func (l *loader) detectOutputFolders() {
 	j := &l.spec.Job
 	text := strings.Join(j.Args, " ") + "\n" + l.scriptText
-	creations := strings.Join(createsFolder().FindAllString(text, -1), "\n")
+	creations := strings.Join(folders.Creations(text), "\n")
 	if slices.ContainsFunc(j.Outputs, func(entry string) bool {
 		return !isGlob(entry) && (strings.Contains(text, entry+"/") || strings.Contains(creations, entry))
 	}) {

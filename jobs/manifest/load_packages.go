@@ -49,6 +49,35 @@ func (s *Spec) Packages() (environment.Request, []environment.Set) {
 	return s.environment.request, s.environment.sets
 }
 
+// WithPackages returns a job from Define with other packages, without reading its commands and files again. The packages are not
+// resolved yet.
+func (s *Spec) WithPackages(p PackageList, name string) (*Spec, error) {
+	dir, err := openFolder(s.Dir, s.allowed)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.close()
+	changed := *s
+	changed.Job.Platforms, changed.environment, changed.Notes = nil, nil, nil
+	l := loader{Reader: &yamlfile.Reader{File: name}, dir: dir, spec: &changed, shared: map[string]string{}}
+	for _, input := range s.Inputs {
+		if !s.implicit[input] {
+			l.shared[input] = "inputs"
+		}
+	}
+	fields, _ := l.Fields(yamlfile.Field{Node: nodeOf(append(p.keys(), key{"command", s.Job.Args}))}, Keys())
+	l.platforms(fields)
+	if l.packages(fields); len(l.Problems) > 0 {
+		return nil, l.Problems.Sorted()
+	}
+	isSettled := func(note string) bool {
+		return slices.Contains(changed.Notes, note) ||
+			changed.environment != nil && len(s.followed.Activated) > 0 && note == activationNote(s.followed.Activated[0])
+	}
+	changed.Notes = append(changed.Notes, slices.DeleteFunc(slices.Clone(s.Notes), isSettled)...)
+	return &changed, nil
+}
+
 // packageKeys returns those of the keys that give a job an environment.
 func packageKeys(f map[string]yamlfile.Field) []yamlfile.Field {
 	return slices.DeleteFunc([]yamlfile.Field{f["packages"], f["environment"], f["wheels"]}, func(f yamlfile.Field) bool { return !f.Present() })

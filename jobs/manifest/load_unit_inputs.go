@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/internal/sheet"
 	"idlegrid/jobs/yamlfile"
 )
@@ -85,7 +86,7 @@ func (l *loader) resolvePath(p pathTemplate, values Values) {
 	files := []string{name}
 	switch {
 	case err != nil:
-	case !p.oneFile && l.runsNative() && l.dir.isFolder(name) && l.dir.isEmptyFolder(name):
+	case !p.oneFile && l.runsNative() && l.dir.isFolder(name) && folders.IsEmpty(l.dir.root.FS(), name):
 		files, l.emptyFolders = nil, append(l.emptyFolders, emptyFolder{name: name, item: f, alone: true})
 		l.setGroup(f, name, nil)
 	case !p.oneFile && l.dir.isFolder(name):

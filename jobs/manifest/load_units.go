@@ -190,7 +190,7 @@ func (l *loader) parseTable(data []byte, sheetName yamlfile.Field) (*sheet.Table
 		_, defined := l.origins[column]
 		return defined
 	})
-	if !sheet.IsWorkbook(data) || l.readWorkbook == nil {
+	if !sheet.IsWorkbook(data) || l.options.ReadWorkbook == nil {
 		t, problem := sheet.ReadTable(data, wanted)
 		if problem == nil && sheetName.Present() {
 			l.Wrong(sheetName, "applies only to an .xlsx workbook, and the table is a text file", "remove this key")
@@ -201,7 +201,7 @@ func (l *loader) parseTable(data []byte, sheetName yamlfile.Field) (*sheet.Table
 	if sheetName.Present() {
 		name, _ = l.Text(sheetName)
 	}
-	rows, notes, err := l.readWorkbook(data, name)
+	rows, notes, err := l.options.ReadWorkbook(data, name)
 	if err != nil {
 		return nil, &Problem{Message: yamlfile.OneLine(err.Error()), Hint: jobs.HintOf(err)}
 	}

@@ -1,5 +1,7 @@
 package manifest
 
+import "idlegrid/jobs/folders"
+
 // Options are the parts of loading a job.yaml that the caller supplies. The functions are among them so that programs which only
 // decode manifests do not link them.
 type Options struct {
@@ -11,6 +13,13 @@ type Options struct {
 	// GridLimits lets the limits that the job does not state reach the grid's maximums. The caller must then pass those to
 	// Manifest.FitDefaultLimits before a submission. Without it, such a job gets Manifest.UseFixedLimits.
 	GridLimits bool
+
+	// The fields below are for gridctl, and may change in any release.
+
+	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
+	Functions map[string]string
+	// DeliveryOf is that of folders.Job.
+	DeliveryOf func(folder string) folders.Delivery
 }
 
 // WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet

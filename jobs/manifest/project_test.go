@@ -34,7 +34,7 @@ func TestProjectFoldersImportsAndFeatures(t *testing.T) {
 		"beside empty folders":   {folders: "figures logs"},
 		"the script uses one":    {script: "save('figures/a.png')", folders: "figures logs", features: "folders"},
 		"the script creates one": {script: "os.mkdir('figures'); save('logs/a')", folders: "logs", features: "folders"},
-		"mkdir in a comment":     {script: "# run mkdir logs first", folders: "figures logs", features: "folders"},
+		"mkdir in a comment":     {script: "# run mkdir logs first", folders: "figures logs"},
 		"mkdir after a # string": {script: "print(' #'); os.mkdir('./logs/')", folders: "figures"},
 		"mkdir of other names":   {script: "system('mkdir blogs logs2 logs/a')", folders: "figures logs", features: "folders"},
 		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables", features: "folders"},

@@ -14,7 +14,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	userjob "idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -40,7 +40,7 @@ func submitWithKeys(g *gridtest.Grid, keys string) (p *plan.Plan, warnings strin
 		if err := os.WriteFile(path, []byte("name: small\ncommand: date\nunits: 1\n"+keys), 0o600); err != nil {
 			return err
 		}
-		file, err := jobfile.Read(nil, path)
+		file, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil)})
 		if err != nil {
 			return err
 		}

@@ -19,12 +19,12 @@ func TestImportRules(t *testing.T) {
 		"deliver":      {records, "ctl", "serve"},
 		"collect":      {records, "reuse", "ctl", "serve", "deliver"},
 		"job":          upper[:4],
-		"gridclient":   append([]string{"reuse", "results", "jobfile", "verify"}, upper...),
+		"gridclient":   append([]string{"reuse", "results", "draft", "verify"}, upper...),
 		"results":      append([]string{"gridclient", "reuse"}, upper...),
 		"reuse":        append([]string{"gridclient"}, upper...),
 		"verify":       append([]string{"gridclient"}, upper...),
 		"local":        append([]string{"gridclient"}, upper...),
-		"jobfile":      append([]string{"gridclient"}, upper...),
+		"draft":        append([]string{"gridclient"}, upper...),
 	} {
 		context := build.Default
 		context.UseAllFiles = true // also those of other systems

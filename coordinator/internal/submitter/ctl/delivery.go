@@ -67,7 +67,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	hooks.Stdout, hooks.Stderr, hooks.Notify = d.output(d.stdout), d.output(d.stderr), d.notify
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
 	if hooks.OnMissing = d.warnOfObserved; d.loaded != nil {
-		hooks.Review = d.loaded.review
+		hooks.Review = d.loaded.Review
 	}
 	if d.oneLine != nil {
 		hooks.Replay = d.oneLine.replay

@@ -1,25 +1,22 @@
 package ctl
 
 import (
-	"bytes"
 	"context"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/program"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/local"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
 
 // stdinPath is the job.yaml that comes on standard input.
-const stdinPath = jobfile.Stdin
+const stdinPath = draft.Stdin
 
 // fileFlag lets the job.yaml of a verb be its argument, or what -f names.
 func fileFlag(cmd *cobra.Command, path *string) {
@@ -80,68 +77,50 @@ func argument(path string) string {
 	return path
 }
 
-// loadedJob is a job.yaml that was checked. The manifest is not to be signed: nobody submits it.
+// loadedJob is a draft, and its build once it is hashed. The manifest is not to be signed: nobody submits it.
 type loadedJob struct {
-	file    *jobfile.File
-	spec    *manifest.Spec
+	*draft.Draft
 	build   *manifest.Build
 	plan    *plan.Plan
-	support map[string]executor.Support // of each program
-	missing []unsent.Missing            // what its units will lack
-	review  *unsent.Review              // has the files that they may lack
-	numbers []uint64                    // if set, the job is a subset, and these are the numbers of its units in job.yaml
+	numbers []uint64 // if set, the job is a subset, and these are the numbers of its units in job.yaml
 }
 
-// loadJob checks a job.yaml, downloads its packages and hashes its files.
+// loadJob prepares a job for this machine, and hashes its files.
 func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
-	job, err := a.readJob(ctx, path, true)
+	job, err := a.prepare(ctx, path, draft.RunHere)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.reviewSoftware(ctx, job, nil); err != nil {
-		return nil, err
-	}
-	if err := job.file.CoverPlatforms(ctx, jobfile.ThisMachine); err != nil {
-		return nil, err
-	}
-	return job, jobfile.Interruptibly(ctx, job.hash)
+	return job, draft.Interruptibly(ctx, job.hash)
 }
 
-// readJob checks a job.yaml and solves its packages, without reading its input files. download is set if the job is to run.
-func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
-	env, err := jobfile.ParseEnv(a.env)
+// prepare returns the draft of the one-line job, or else of the job.yaml at path.
+func (a *app) prepare(ctx context.Context, path string, purpose draft.Purpose) (*loadedJob, error) {
+	source := draft.Source{Path: path, Stdin: a.stdin}
+	o := draft.Options{Purpose: purpose, Notify: a.notify, Allow: a.allow, Env: a.env, CountPrograms: a.countOnGrid(ctx)}
+	if a.oneLine != nil {
+		if source.Line = &a.oneLine.Line; a.oneLine.local {
+			o.CountPrograms = countHere
+		}
+	}
+	o.OnEntries = func(d *draft.Draft) {
+		if purpose == draft.Check {
+			a.enableDetails()
+		}
+		if purpose != draft.Save {
+			a.noteMissing(d)
+		}
+	}
+	d, err := draft.Prepare(ctx, source, o)
 	if err != nil {
 		return nil, err
 	}
-	stdin := a.stdin
-	if a.oneLine != nil {
-		stdin = bytes.NewReader(a.oneLine.YAML)
-	}
-	var job *loadedJob
-	if err := jobfile.Interruptibly(ctx, func() error {
-		file, err := jobfile.Read(stdin, path, a.allow...)
-		if err != nil {
-			return err
-		}
-		for _, v := range env {
-			file.Spec.Job.Env = jobfile.SetVariable(file.Spec.Job.Env, v)
-		}
-		job = &loadedJob{file: file, spec: file.Spec, support: file.Support}
-		job.missing, job.review, err = file.Missing()
-		return err
-	}); err != nil {
-		return nil, err
-	}
-	if !download {
-		a.enableDetails()
-	}
-	a.noteMissing(job)
-	return job, job.file.Prepare(ctx, download, a.notify)
+	return &loadedJob{Draft: d}, nil
 }
 
 // hash reads the job's files and builds its manifest and plan.
 func (j *loadedJob) hash() (err error) {
-	j.build, j.plan, err = local.Build(j.spec)
+	j.build, j.plan, err = local.Build(j.Spec)
 	return err
 }
 

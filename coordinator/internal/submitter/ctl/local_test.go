@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -43,7 +44,7 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	loaded := &loadedJob{spec: spec}
+	loaded := &loadedJob{Draft: &draft.Draft{Spec: spec}}
 	if err = loaded.hash(); err == nil {
 		job, err = newLocalJob(t.Context(), loaded)
 	}

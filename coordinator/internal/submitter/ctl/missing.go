@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -33,27 +33,31 @@ const maxObserved = 8
 
 // noteMissing prints one warning about the files and variables that a job's units will lack, and one note about the files that
 // they may only write.
-func (a *app) noteMissing(job *loadedJob) {
-	if list, named := jobfile.DescribeMissing(job.missing); len(named) > 0 {
-		if len(named) < len(job.missing) && a.oneLine == nil {
+func (a *app) noteMissing(d *draft.Draft) {
+	certain, mayBeOutputs := d.Missing()
+	if list, named := draft.DescribeMissing(certain); len(named) > 0 {
+		if len(named) < len(certain) && a.oneLine == nil {
 			list += " (gridctl validate lists all)"
-		} else if len(named) < len(job.missing) {
+		} else if len(named) < len(certain) {
 			list += " (--dry-run lists all)"
 		}
-		a.warnOfMissing("the units will not have "+list, named, job.file.GroupName())
+		a.warnOfMissing("the units will not have "+list, named, d.GroupName())
 	}
-	if list, named := jobfile.DescribeMissing(job.review.Mentioned); len(named) > 0 {
-		a.say("%s", jobfile.MentionedNote+list)
+	if list, named := draft.DescribeMissing(mayBeOutputs); len(named) > 0 {
+		a.say("%s", draft.MentionedNote+list)
 	}
 }
 
 // notSent returns all that the job's scripts mention and its units do not get.
-func (j *loadedJob) notSent() []unsent.Missing { return slices.Concat(j.review.Mentioned, j.missing) }
+func (j *loadedJob) notSent() []unsent.Missing {
+	certain, mayBeOutputs := j.Missing()
+	return append(mayBeOutputs, certain...)
+}
 
 // warnOfLacking prints the warnings about the files that one unit lacked.
 func (a *app) warnOfLacking(job *loadedJob, o runOptions, r *results.Result) {
 	d := &delivery{app: a, manifest: job.build.Manifest}
-	lacking := deliver.ReviewUnit(job.review, o.unit, r, d.warnOfObserved)
+	lacking := deliver.ReviewUnit(job.Review, o.unit, r, d.warnOfObserved)
 	switch d.showLacking(lacking); {
 	case lacking.ObservedUnits > 0:
 	case o.fullTrial:
@@ -78,7 +82,7 @@ func (d *delivery) showLacking(l *deliver.Lacking) {
 	if more := len(l.Observed) - maxObserved; more > 0 {
 		d.warn("the units lacked " + count(more, "further file"))
 	}
-	list, named := jobfile.DescribeMissing(l.Mentioned)
+	list, named := draft.DescribeMissing(l.Mentioned)
 	if len(named) > 0 {
 		list = "the units did not have " + list
 	}
@@ -126,7 +130,7 @@ func (a *app) isAdvised(m unsent.Missing) bool {
 }
 
 // adviceText returns the hint for a failure. It is empty if the cause is unknown, or if its remedy has been printed.
-func (a *app) adviceText(advice jobfile.Advice) string {
+func (a *app) adviceText(advice draft.Advice) string {
 	switch {
 	case advice.Input == "" && advice.Folder == "":
 		return advice.Cause

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/unsent"
 )
 
 func TestAMissingFileGetsOneRemedy(t *testing.T) {
 	var stderr strings.Builder
-	a, advice := &app{stderr: &stderr}, jobfile.Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
+	a, advice := &app{stderr: &stderr}, draft.Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
 	if got := a.adviceText(advice); !strings.Contains(got, `add it to inputs, or add "d" to folders`) {
 		t.Errorf("for a job.yaml: %q", got)
 	}
@@ -28,7 +28,7 @@ func TestAMissingFileGetsOneRemedy(t *testing.T) {
 }
 
 func TestAMissingFolderGetsARemedyThatTheJobCanUse(t *testing.T) {
-	advice := jobfile.Advice{Cause: "no folder", Folder: "d"}
+	advice := draft.Advice{Cause: "no folder", Folder: "d"}
 	for want, a := range map[string]*app{
 		"no folder: add it to folders":           {},
 		"no folder: make your program create it": {oneLine: &oneLineJob{}},

@@ -48,5 +48,5 @@ func (d *delivery) runOnGrid(ctx context.Context, hooks deliver.Hooks) error {
 	if d.claim != nil {
 		d.claim.concluded = true
 	}
-	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.options.Dir)), "%s", cmp.Or(d.softwareRemedy(ctx, d.loaded, nil), missingParallelCommandHint))
+	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.options.Dir)), "%s", cmp.Or(softwareRemedy(ctx, d.loaded, nil), missingParallelCommandHint))
 }

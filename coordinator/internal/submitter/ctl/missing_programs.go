@@ -42,7 +42,7 @@ func (d *delivery) showMissingRPackages(ctx context.Context) bool {
 		names, packages = append(names, n.Message), append(packages, rlibrary.CondaName(n.Message))
 	}
 	if len(names) > 0 {
-		d.hint(cmp.Or(d.softwareRemedy(ctx, d.loaded, names), "the job needs the packages "+strings.Join(slices.Insert(packages, 0, "r-base"), ", ")))
+		d.hint(cmp.Or(softwareRemedy(ctx, d.loaded, names), "the job needs the packages "+strings.Join(slices.Insert(packages, 0, "r-base"), ", ")))
 	}
 	return len(names) > 0
 }

@@ -18,9 +18,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/parallel"
 	"idlegrid/coordinator/internal/submitter/pending"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
@@ -137,7 +138,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		return err
 	}
 	a.env = nil
-	a.oneLine = &oneLineJob{Job: translated, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
+	a.oneLine = &oneLineJob{Job: translated, local: o.local, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
 	a.oneLine.pipedDigest = piped.Sum(nil)
 	if !o.local && !o.dryRun && o.save == "" {
 		if resumed, err := a.offerResume(ctx, 0); resumed || err != nil {
@@ -147,16 +148,13 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	for _, note := range translated.Notes {
 		a.say("%s", note)
 	}
-	packagesDir := strings.TrimSuffix(o.save, filepath.Ext(o.save)) + "-packages"
+	translated.PackagesDir, translated.ReplacePackages = filepath.Clean(strings.TrimSuffix(o.save, filepath.Ext(o.save))+"-packages"), o.replace
 	if o.save == "" {
-		packagesDir = packagesFolder(dir)
-		defer func() { err = errors.Join(err, os.RemoveAll(packagesDir)) }()
+		translated.PackagesDir = packagesFolder(dir)
+		defer func() { err = errors.Join(err, os.RemoveAll(translated.PackagesDir)) }()
 	}
 	for _, warning := range translated.Warnings {
 		a.warn(warning)
-	}
-	if err := a.addSoftware(ctx, filepath.Clean(packagesDir), o); err != nil {
-		return a.endParallel(dir, err)
 	}
 	return a.runOneLine(ctx, dir, o)
 }
@@ -170,7 +168,7 @@ func packagesFolder(dir string) string { return ".gridctl-" + dir + "-packages" 
 // runOneLine saves, prints or runs the one-line job. dir is its temporary results folder.
 func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (err error) {
 	if o.save != "" {
-		return a.saveJob(a.oneLine.YAML, o)
+		return a.saveJob(ctx, o)
 	}
 	if o.dryRun {
 		return a.endParallel(dir, a.printCommands(ctx))
@@ -205,7 +203,7 @@ func (a *app) translate(ctx context.Context, args []string, o parallelOptions, p
 		a.args = slices.Concat(a.args[:len(a.args)-len(args)], typed)
 	}
 	var translated *parallel.Job
-	if err := jobfile.Interruptibly(ctx, func() (err error) {
+	if err := draft.Interruptibly(ctx, func() (err error) {
 		if translated, err = parallel.Translate(typed, a.stdin, o.job); err != nil || o.job.PipedFile == "" {
 			return err
 		}
@@ -238,24 +236,22 @@ func savePipedInput(path string, stdin io.Reader) error {
 
 // printCommands is --dry-run. It checks the job, and lists all files that its units would get or lack.
 func (a *app) printCommands(ctx context.Context) error {
-	loaded, err := a.readJob(ctx, stdinPath, false)
+	loaded, err := a.prepare(ctx, stdinPath, draft.Check)
 	if err != nil {
 		return err
 	}
-	if err := a.reviewSoftware(ctx, loaded, nil); err != nil {
-		return err
-	}
-	contents := loaded.file.Sent(nil)
-	a.say("would send %s", a.reviewSent(&contents).Phrase)
+	contents := loaded.Contents(nil)
+	loaded.Warn(contents, a.notify)
+	a.say("would send %s", sent.Describe(contents).Phrase)
 	rows := sentRows(contents, len(contents.Files))
-	if _, named := jobfile.DescribeMissing(loaded.notSent()); len(named) < len(loaded.notSent()) {
+	if _, named := draft.DescribeMissing(loaded.notSent()); len(named) < len(loaded.notSent()) {
 		rows = append(rows, missingRows(loaded.notSent())...)
 	}
 	for _, row := range rows {
 		a.say("%s", strings.Join(row, ": "))
 	}
 	out := bufio.NewWriter(a.output(a.stdout))
-	for unit := range loaded.spec.Job.Units {
+	for unit := range loaded.Spec.Job.Units {
 		if _, err := fmt.Fprintln(out, a.oneLine.Units.Tag(unit)+a.oneLine.Units.Command(unit)); err != nil {
 			return err
 		}
@@ -265,13 +261,6 @@ func (a *app) printCommands(ctx context.Context) error {
 
 // endParallel deletes the temporary results folder if everything in it was delivered.
 func (a *app) endParallel(dir string, err error) error {
-	if problems, ok := errors.AsType[manifest.Problems](err); ok {
-		for i := range problems {
-			if p := &problems[i]; p.File == jobfile.StdinName { // The user has not seen that file.
-				p.File, p.Line, p.Column = "the command", 0, 0
-			}
-		}
-	}
 	if err = a.endWait(err); err == nil {
 		return os.RemoveAll(dir)
 	}
@@ -299,7 +288,17 @@ func existsError(name string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", name), "--replace overwrites it")
 }
 
-func (a *app) saveJob(yaml []byte, o parallelOptions) error {
+// saveJob also saves a job that has mistakes, so that the user can correct them.
+func (a *app) saveJob(ctx context.Context, o parallelOptions) error {
+	loaded, err := a.prepare(ctx, stdinPath, draft.Save)
+	problems, hasProblems := errors.AsType[manifest.Problems](err)
+	if err != nil && !hasProblems {
+		return err
+	}
+	yaml, err := a.oneLine.Definition.YAML()
+	if err != nil {
+		return err
+	}
 	mode := os.O_EXCL
 	if o.replace {
 		mode = os.O_TRUNC
@@ -314,12 +313,10 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 	}
 	o.export.Collect = "."
 	a.say("wrote %s, which you can run with: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
-	// The saved job names each match of a glob, so submit will not warn of private ones.
-	if file, err := jobfile.Read(nil, o.save, a.allow...); err != nil {
-		a.warn("the saved job cannot run yet: " + err.Error())
-	} else {
-		contents := file.Sent(nil)
-		a.reviewSent(&contents)
+	if hasProblems {
+		a.warn("the saved job cannot run yet, and may lack packages: " + problems.Error())
+	} else { // The saved job names each match of a glob, so submit will not warn of private ones.
+		loaded.Warn(loaded.Contents(nil), a.notify)
 	}
 	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 // oneLineJob prints and logs the units of gridctl parallel.
@@ -29,7 +28,7 @@ type oneLineJob struct {
 	pipedDigest []byte // of the input of --pipe
 	log         bytes.Buffer
 	shownErrors map[jobs.Digest]bool // the standard error of failed units; nil if repeated ones are printed too
-	typed       *manifest.Spec       // the job without the packages of addSoftware; nil if that had nothing to decide
+	local       bool                 // it runs on this machine
 }
 
 // replay is deliver.Hooks.Replay.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/manifest"
 )
@@ -54,19 +54,19 @@ func (d *delivery) continueCommand() string {
 }
 
 // failureAdvice explains the first failure if it can. A resumed command gets the list of sent files from the grid.
-func (d *delivery) failureAdvice(ctx context.Context) jobfile.Advice {
+func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
 	if d.loaded != nil {
-		return jobfile.ExplainFailure(d.loaded.spec, d.FailureTail)
+		return draft.ExplainFailure(d.loaded.Spec, d.FailureTail)
 	}
 	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
 	if err := cmp.Or(err, inputsErr); err != nil {
 		d.say("cannot check whether the failed unit lacked a file: %v", err)
-		return jobfile.Advice{}
+		return draft.Advice{}
 	}
 	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}
 	for _, in := range inputs {
 		spec.Inputs = append(spec.Inputs, in.Path)
 	}
-	return jobfile.ExplainFailure(spec, d.FailureTail)
+	return draft.ExplainFailure(spec, d.FailureTail)
 }

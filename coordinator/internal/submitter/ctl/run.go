@@ -16,8 +16,8 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -201,7 +201,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		return err
 	}
 	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
-	return &incompleteError{jobs.WithHint(failure, "%s", a.adviceText(jobfile.ExplainFailure(j.spec, stderr)))}
+	return &incompleteError{jobs.WithHint(failure, "%s", a.adviceText(draft.ExplainFailure(j.Spec, stderr)))}
 }
 
 func (a *app) showStops(stops int) {
@@ -252,7 +252,7 @@ func (a *app) runAll(ctx context.Context, j *localJob, pool results.Pool, o runO
 	if source.Label, err = j.Label(o.results.Replace); err != nil {
 		return err
 	}
-	if source.Selection, err = a.selectUnits(ctx, nil, j.build, job.SelectOptions{Fresh: o.fresh}); err != nil {
+	if source.Selection, err = a.selectUnits(ctx, nil, j.Draft, j.build, job.SelectOptions{Fresh: o.fresh}); err != nil {
 		return err
 	}
 	units := j.manifest.Units

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/wording"
@@ -106,7 +106,7 @@ func (a *app) dryRun(ctx context.Context, o submitOptions) error {
 		v.UploadBytes += f.Blob.Size
 	}
 	until := untilText(m.Expires)
-	if loaded.spec.KeepIsDefault { // A dry run does not contact the coordinator.
+	if loaded.Spec.KeepIsDefault { // A dry run does not contact the coordinator.
 		until += " if the grid allows"
 	}
 	a.say("nothing was submitted; it would be %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), until)
@@ -132,11 +132,11 @@ func (a *app) submit(ctx context.Context, o submitOptions) error {
 		return err
 	}
 	return within(ctx, o.results.timeout, func(ctx context.Context) error {
-		loaded, err := a.readJob(ctx, o.job, true)
+		loaded, err := a.prepare(ctx, o.job, draft.Submit)
 		if err != nil {
 			return err
 		}
-		if o.results.Dir = cmp.Or(o.results.Dir, defaultDir(&loaded.spec.Job)); o.results.Wait { // Better now than when all of it was computed.
+		if o.results.Dir = cmp.Or(o.results.Dir, defaultDir(&loaded.Spec.Job)); o.results.Wait { // Better now than when all of it was computed.
 			if err := deliver.CheckDestination(o.results.Options, results.UserWritten(), true); err != nil {
 				return err
 			}
@@ -146,18 +146,16 @@ func (a *app) submit(ctx context.Context, o submitOptions) error {
 }
 
 func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *loadedJob, o submitOptions) error {
-	spec := loaded.spec
-	if err := a.reviewSoftware(ctx, loaded, countOnGrid(ctx, g, spec)); err != nil {
-		return err
-	}
-	submitted, err := job.Submit(ctx, g, loaded.file, job.SubmitOptions{
+	spec := loaded.Spec
+	submitted, err := job.Submit(ctx, g, loaded.Draft, job.SubmitOptions{
 		Notify: a.notify, Read: a.readingProgress(ctx, spec),
 		Select: func(build *manifest.Build) (*job.Selection, error) {
-			return a.selectUnits(ctx, g, build, job.SelectOptions{Fresh: o.fresh})
+			return a.selectUnits(ctx, g, loaded.Draft, build, job.SelectOptions{Fresh: o.fresh})
 		},
-		Announce: func(j sent.Job) error { return a.confirmUpload(ctx, j) },
+		Ask:      func(question string, unasked bool) (bool, error) { return a.askDespitePipe(ctx, question, unasked) },
+		Announce: func(upload sent.Description) { a.say("sending %s", upload.Phrase) },
 		Upload: func(id jobs.JobID, m *manifest.Manifest, upload func() error) error {
-			if advice := loaded.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
+			if advice := loaded.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)
 			}
 			if a.noteOlderAgents(m, g.Members()); o.results.Collect != "" {
@@ -201,13 +199,13 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 // recordSubmission saves the state that a later command needs for a job. It comes before the upload, because the process may be
 // killed at any moment after that.
 func (a *app) recordSubmission(id jobs.JobID, m *manifest.Manifest, o resultsOptions, loaded *loadedJob) {
-	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.review); err != nil {
+	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.Review); err != nil {
 		a.say("%v", err)
 	}
 	if !o.Wait {
 		return
 	}
-	if err := a.beginWait(id, m, o.Options, loaded.spec.Dir); err != nil {
+	if err := a.beginWait(id, m, o.Options, loaded.Spec.Dir); err != nil {
 		a.warn("leave this command running, because gridctl resume could not finish it: " + err.Error())
 	}
 }
@@ -256,18 +254,21 @@ func freshFlag(cmd *cobra.Command, fresh *bool) {
 }
 
 // selectUnits is job.Select with its messages.
-func (a *app) selectUnits(ctx context.Context, g *gridclient.Client, build *manifest.Build, o job.SelectOptions) (*job.Selection, error) {
-	o.Notify = a.notify
+func (a *app) selectUnits(ctx context.Context, g *gridclient.Client, d *draft.Draft, build *manifest.Build, o job.SelectOptions) (*job.Selection, error) {
+	o.Notify, o.Project = a.notify, job.ProjectOf(d, build)
 	selection, err := job.Select(ctx, g, build, o)
 	if selection != nil && !o.Fresh {
 		a.say("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
+		if selection.Changes != "" {
+			a.say("changed since the last run: %s", clean(selection.Changes))
+		}
 	}
 	return selection, err
 }
 
 // narrowToChanged reduces a job to the units that a submission would run, unless there are none. It changes nothing on disk.
 func (a *app) narrowToChanged(ctx context.Context, loaded *loadedJob, fresh bool) error {
-	selection, err := a.selectUnits(ctx, nil, loaded.build, job.SelectOptions{Fresh: fresh, DryRun: true})
+	selection, err := a.selectUnits(ctx, nil, loaded.Draft, loaded.build, job.SelectOptions{Fresh: fresh, DryRun: true})
 	if err != nil || selection == nil {
 		return err
 	}
@@ -291,7 +292,7 @@ func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(act
 		read.Store(0)
 		expected.Store(0)
 		defer a.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
-		return jobfile.Interruptibly(ctx, step)
+		return draft.Interruptibly(ctx, step)
 	}
 }
 

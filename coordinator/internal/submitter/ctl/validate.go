@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/terms"
@@ -48,12 +48,9 @@ func (a *app) validate(ctx context.Context, path string) error {
 
 // checkJob is loadJob without downloads, and for programs the problems are data.
 func (a *app) checkJob(ctx context.Context, path string) (*loadedJob, error) {
-	job, err := a.readJob(ctx, path, false)
+	job, err := a.prepare(ctx, path, draft.Check)
 	if err == nil {
-		err = a.reviewSoftware(ctx, job, nil)
-	}
-	if err == nil {
-		err = jobfile.Interruptibly(ctx, job.hash)
+		err = draft.Interruptibly(ctx, job.hash)
 	}
 	if problems := manifest.Problems(nil); errors.As(err, &problems) && (a.format == formatJSON || a.format == formatYAML) {
 		err = errors.Join(err, a.show(data{value: invalidView(problems)}))
@@ -138,7 +135,7 @@ const shownCommands = 3
 
 // newJobView also prints the warnings about the files that the job sends.
 func (a *app) newJobView(job *loadedJob) *jobView {
-	spec, build := job.spec, job.build
+	spec, build := job.Spec, job.build
 	m := build.Manifest
 	v := &jobView{
 		Valid: true, Name: m.Name, Units: m.Units, Bundle: m.Bundle,
@@ -148,7 +145,7 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 		MemoryGrows: m.MemoryGrows(), TimeoutIsDefault: m.TimeoutIsDefault,
 		memory: terms.Memory(m), timeout: terms.Timeout(m), keep: spec.Keep, checkpoint: m.CheckpointEvery(),
 	}
-	support := job.support[spec.Program]
+	support := job.Support[spec.Program]
 	v.Checkpoints.EverySeconds, v.Checkpoints.Way, v.Checkpoints.Advice = v.checkpoint.Seconds(), support.Way, support.Advice
 	for _, in := range build.Inputs {
 		if in.IsUserFile() {
@@ -173,8 +170,9 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 			v.options = append(v.options, []string{fmt.Sprintf("unit %d", n), manifest.JoinWords(words)})
 		}
 	}
-	v.Sent, v.NotSent = job.file.Sent(build), job.notSent()
-	v.summary = a.reviewSent(&v.Sent).Summary
+	v.Sent, v.NotSent = job.Contents(build), job.notSent()
+	job.Warn(v.Sent, a.notify)
+	v.summary = clean(sent.Describe(v.Sent).Summary)
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
 		v.Combine = &c

@@ -80,7 +80,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 		options.Submitted = time.Time{}
 	}
 	if o.Temporary {
-		options.Written = results.Written{}
+		options.Temporary = true
 		if o.From != "" { // Every unit has a file of that name, and the table has their contents.
 			options.Except = []string{path.Clean(o.From)}
 		}

@@ -4,8 +4,11 @@ import (
 	"context"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -53,6 +56,17 @@ func Select(ctx context.Context, client *gridclient.Client, build *manifest.Buil
 		return nil, err
 	}
 	return cache.Select(ctx, p, o)
+}
+
+// ProjectOf returns the value of SelectOptions.Project for a draft and its build.
+func ProjectOf(d *draft.Draft, build *manifest.Build) *reuse.Project {
+	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: results.UserWritten()}
+	for _, e := range d.Entries {
+		if e.Kind == unsent.Folder && e.Origin == draft.Named {
+			project.NamedFolders = append(project.NamedFolders, e.Path)
+		}
+	}
+	return project
 }
 
 // CheckCurrent refuses a job that was opened by its name, if the user's last submission of that name reused all its results and so

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -23,8 +23,10 @@ type SubmitOptions struct {
 	Select func(*manifest.Build) (*Selection, error)
 	// Read runs a step that reads the job's files, for example to show its progress. action describes the step.
 	Read func(action string, step func() error) error
-	// Announce receives the files and variables that are about to be uploaded. Its error ends the submission before that.
-	Announce func(sent.Job) error
+	// Ask asks the user before files that look private are uploaded; see draft.Draft.Approve.
+	Ask draft.Ask
+	// Announce receives the description of the upload that is about to start.
+	Announce func(sent.Description)
 	// Upload runs the upload of a job with this ID and public manifest.
 	Upload func(id jobs.JobID, m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
@@ -64,19 +66,19 @@ type submission struct {
 	limits  gridclient.Limits
 }
 
-// Submit submits a prepared job.yaml. It asks the coordinator for its limits, the job's group and the pool's platforms before it
+// Submit submits a draft. It asks the coordinator for its limits, the job's group and the pool's platforms before it
 // reads the job's files.
-func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, o SubmitOptions) (_ *Submitted, err error) {
+func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o SubmitOptions) (_ *Submitted, err error) {
 	if client.Identity().Caller().Role == peer.Operator {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this login is an operator's, and only submitters submit jobs"),
 			"use a submitter's login, with --context in gridctl; gridctl context lists yours")
 	}
 	s := &submission{client: client, options: o}
-	if s.group, err = client.GroupOf(ctx, &file.Spec.Job); err != nil {
+	if s.group, err = client.GroupOf(ctx, &d.Spec.Job); err != nil {
 		return nil, err
 	}
-	if o.Select == nil || !file.Spec.Job.Reuses() {
-		s.limits, err = client.CheckSize(ctx, file.Spec)
+	if o.Select == nil || !d.Spec.Job.Reuses() {
+		s.limits, err = client.CheckSize(ctx, d.Spec)
 	} else { // Only some of the files may be sent.
 		s.limits, err = client.Limits(ctx)
 	}
@@ -84,7 +86,7 @@ func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, 
 		return nil, err
 	}
 	s.options.setDefaults()
-	if s.Build, err = s.build(ctx, file); err != nil {
+	if s.Build, err = s.build(ctx, d); err != nil {
 		return nil, err
 	}
 	if s.Selection, err = s.options.Select(s.Build); err != nil {
@@ -99,33 +101,34 @@ func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, 
 			return nil, err
 		}
 	}
+	contents := d.Contents(changed)
+	contents.Machines = len(s.group.GetMachines())
+	if err := d.Approve(contents, o.Notify, o.Ask); err != nil {
+		return nil, err
+	}
 	if o.Announce != nil {
-		contents := file.Sent(changed)
-		contents.Machines = len(s.group.GetMachines())
-		if err := o.Announce(contents); err != nil {
-			return nil, err
-		}
+		o.Announce(sent.Describe(contents))
 	}
 	return &s.Submitted, s.upload(ctx, changed)
 }
 
-func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.Build, error) {
-	if err := file.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
+func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build, error) {
+	if err := d.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
 		return nil, err
 	}
-	for _, warning := range s.limits.Fit(file.Spec) {
+	for _, warning := range s.limits.Fit(d.Spec) {
 		s.options.Notify(notice.Warningf("%s", warning))
 	}
 	if !s.options.SkipJobList {
-		if err := s.client.LoadNewest(ctx, file.Spec.Job.Name); err != nil {
+		if err := s.client.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
 			return nil, err
 		}
 	}
-	created := s.client.CreationTime(file.Spec.Job.Name)
-	file.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
+	created := s.client.CreationTime(d.Spec.Job.Name)
+	d.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
 	var build *manifest.Build
 	if err := s.options.Read("reading the job's files", func() (err error) {
-		build, err = file.Spec.Build(s.client.ID(), created)
+		build, err = d.Spec.Build(s.client.ID(), created)
 		return err
 	}); err != nil {
 		return nil, err // An interrupted step may still write to build.

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
@@ -36,7 +36,7 @@ func submitSame(g *gridtest.Grid, client *gridclient.Client) (*job.Submitted, er
 	if err := os.WriteFile(path, []byte("name: same\ncommand: date\nunits: 1"), 0o600); err != nil {
 		return nil, err
 	}
-	file, err := jobfile.Read(nil, path)
+	file, err := draft.Prepare(g.T.Context(), draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil)})
 	if err != nil {
 		return nil, err
 	}

@@ -31,11 +31,11 @@ const replacementHint = "there are {}, {.}, {/}, {//}, {/.}, the same with a sou
 
 // command is a command line with the placeholders of job.yaml.
 type command struct {
-	argv         []string
-	env          []manifest.EnvVar // the values and functions that a shell script refers to
-	words        []word
-	numbered     bool     // it needs the number of its unit
-	placeholders []string // the names of those that it uses
+	argv        []string
+	env         []manifest.EnvVar // the values and functions that a shell script refers to
+	words       []word            // that the user has typed
+	inFunctions []word            // see functionWords
+	numbered    bool              // it needs the number of its unit
 }
 
 // parseCommand translates a line that GNU parallel would give to a shell. A shell runs it only if it needs one, because a plain
@@ -55,7 +55,7 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	case grouped && insideWord.MatchString(line):
 		return nil, unsupported("-N with {} as a part of a word", "write each word with its number, as in out/{1} out/{2}")
 	}
-	c := &command{numbered: strings.Contains(line, "{#}"), placeholders: []string{"unit"}}
+	c := &command{numbered: strings.Contains(line, "{#}")}
 	template, script, err := c.substitute(line, v)
 	if err != nil {
 		return nil, err
@@ -70,14 +70,14 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	}
 	text, err := insertVariables(script)
 	c.argv = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}
-	typed, _ := readScript(script, c.env)
-	c.words = slices.Concat(typed, functionWords(functions))
+	c.words, _ = readScript(script, c.env)
+	c.inFunctions = functionWords(functions)
 	return c, cmp.Or(err, checkEvaluation(line, v))
 }
 
 // listOfCommands runs each value as a script.
 func listOfCommands(scripts manifest.Column) *command {
-	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, placeholders: []string{scripts.Name}}
+	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}}
 	seen := map[word]bool{}
 	for _, script := range scripts.Values {
 		words, called := readScript(script, nil)
@@ -88,7 +88,7 @@ func listOfCommands(scripts manifest.Column) *command {
 		}
 		c.env = appendFunctions(c.env, called)
 	}
-	c.words = append(c.words, functionWords(c.env)...)
+	c.inFunctions = functionWords(c.env)
 	return c
 }
 
@@ -101,7 +101,6 @@ func (c *command) substitute(line string, v *values) (template, script string, e
 		if err != nil {
 			return "", "", err
 		}
-		c.placeholders = append(c.placeholders, names...)
 		for n, name := range names {
 			separator := strings.Repeat(" ", min(n, 1))
 			template += separator + "${" + name + "}"

@@ -16,20 +16,16 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-const (
-	// maxFolders bounds the folders that units get without their files.
-	maxFolders = 100
-	// maxExpansions bounds the search for the files that one word names. No job has more files.
-	maxExpansions = manifest.MaxFiles
-)
+// maxExpansions bounds the search for the files that one word names. No job has more files.
+const maxExpansions = manifest.MaxFiles
 
 // systemPath matches the files that every PC has itself.
 var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 
-// findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
-// the project exist too, so that units can write into them as a direct run does.
+// findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent.
 func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err error) {
 	var implied []word
+	var parents parentFolders
 	for _, w := range words {
 		if w.Role == calls.Excluded || w.Role == calls.Ambiguous {
 			j.recordExclusion(w)
@@ -43,13 +39,7 @@ func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err
 		}
 		names := expansions(w.Value, j.values)
 		for _, name := range names {
-			name, _, _ = strings.Cut(name, calls.Unknown)
-			if w.Role == calls.Output && isProjectFolder(name) {
-				name += "/"
-			}
-			if dir := path.Dir(filepath.ToSlash(name)); isProjectFolder(dir) {
-				folders = append(folders, dir)
-			}
+			parents.add(name, w.Role == calls.Output)
 		}
 		if w.Role == calls.Output {
 			continue
@@ -67,14 +57,9 @@ func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err
 	if inputs, err = j.appendImplied(inputs, implied, o); err != nil {
 		return nil, nil, err
 	}
-	entries, err := os.ReadDir(".")
-	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), resultsPrefix) {
-			folders = append(folders, e.Name())
-		}
-	}
+	j.warn(parents.warning)
 	slices.Sort(inputs)
-	return withoutCovered(slices.Compact(inputs), nil), firstDistinct(folders, maxFolders), err
+	return withoutCovered(slices.Compact(inputs), nil), append([]string{manifest.AllFolders}, parents.names...), nil
 }
 
 // inputsFor returns the entries of inputs for a word, whose texts in the units are names.
@@ -88,7 +73,7 @@ func (j *Job) inputsFor(w word, names []string, result string) (entries []string
 		}
 		files = slices.DeleteFunc(files, func(file string) bool { return doublestar.MatchUnvalidated(result, file) })
 		for _, file := range files {
-			j.recordOrigin(file, name, len(names) > 1)
+			j.recordCause(file, w, name, len(names) > 1)
 		}
 		entries, everyUnitHasFiles = append(entries, files...), everyUnitHasFiles && len(files) > 0
 	}
@@ -214,15 +199,6 @@ func isInside(name string, set map[string]bool) bool {
 
 func matchesAny(name string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return doublestar.MatchUnvalidated(path.Clean(pattern), name) })
-}
-
-func firstDistinct(names []string, most int) (first []string) {
-	for _, name := range names {
-		if len(first) < most && !slices.Contains(first, name) {
-			first = append(first, name)
-		}
-	}
-	return first
 }
 
 // currentFolderPrefix matches the absolute path of the current folder at the start of a longer path, with the characters around it.

@@ -1,13 +1,12 @@
 package parallel
 
 import (
-	"bytes"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/sent"
 )
 
@@ -23,16 +22,9 @@ func inPrivateProject(t *testing.T) {
 // sentBy translates "COMMAND ::: VALUES". It returns the job's files, and its warnings with the names of missing files.
 func sentBy(t *testing.T, line string, o Options) (files []sent.File, warnings string) {
 	t.Helper()
-	command, values, _ := strings.Cut(line, " ::: ")
-	j, err := Translate(append([]string{command, ":::"}, strings.Fields(values)...), nil, o)
-	must(t, err)
-	file, err := jobfile.Read(bytes.NewReader(j.YAML), jobfile.Stdin)
-	must(t, err)
-	missing, review, err := file.Missing()
-	must(t, err)
-	files = j.Explain(file.Sent(nil).Files)
-	warnings = strings.Join(j.Warnings, "") + j.CheckExclusions(files) + j.CheckUncalledPython(files)
-	for _, m := range append(missing, review.Mentioned...) {
+	d, all := draftOf(t, translateRow(t, line, o))
+	files, warnings = d.Contents(nil).Files, strings.Join(all, "")
+	for _, m := range slices.Concat(d.Missing()) {
 		if m.Kind == "file" {
 			warnings += "lacks " + m.Name
 		}
@@ -155,7 +147,7 @@ func TestOneJobSlotGetsAWarning(t *testing.T) {
 
 func TestUnitGetsOnlyItsOwnFileForANameWithoutExtension(t *testing.T) {
 	inPrivateProject(t)
-	spec, _ := loadPlan(t, pinnedJob(t, "gmx mdrun -deffnm {.} ::: a.txt b.txt"))
+	spec := draftOfRow(t, "gmx mdrun -deffnm {.} ::: a.txt b.txt", false).Spec
 	if len(spec.Inputs) > 0 || len(spec.UnitInputs) != 2 {
 		t.Errorf("all units get %q, and some get %q", spec.Inputs, spec.UnitInputs)
 	}

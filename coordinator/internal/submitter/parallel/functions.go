@@ -21,21 +21,13 @@ func functionsCalledBy(script string) []manifest.EnvVar {
 // appendFunctions adds the exported functions among some calls, and those that they call.
 func appendFunctions(functions []manifest.EnvVar, called []calls.Call) []manifest.EnvVar {
 	for _, call := range called {
-		var body string
-		if functions, body = appendFunction(functions, call.Program); body != "" {
+		variable := calls.FunctionVariable(call.Program)
+		if body := os.Getenv(variable); body != "" && !slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return v.Name == variable }) {
+			functions = append(functions, manifest.EnvVar{Name: variable, Value: escapePlaceholders(body)})
 			functions = appendFunctions(functions, calls.Read("_"+body, 0).Calls) // The body starts with "()".
 		}
 	}
 	return functions
-}
-
-// appendFunction adds one function to some variables. The body is empty if the function is among them already, or is not exported.
-func appendFunction(env []manifest.EnvVar, name string) (_ []manifest.EnvVar, body string) {
-	variable := calls.FunctionVariable(name)
-	if body = os.Getenv(variable); body == "" || slices.ContainsFunc(env, func(v manifest.EnvVar) bool { return v.Name == variable }) {
-		return env, ""
-	}
-	return append(env, manifest.EnvVar{Name: variable, Value: escapePlaceholders(body)}), body
 }
 
 // functionsForScripts returns the functions of the user's bash that are sent if a script calls them, by their variables. The user has

@@ -8,39 +8,34 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/bmatcuk/doublestar/v4"
-
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/jobs/calls"
 )
 
-// origin is the part of a command line that sends a file or folder.
-type origin struct {
-	reason  string
-	isNamed bool // see sent.File.Named
-}
-
-// recordOrigin remembers that a word with some text sends a file or folder. One of many values does not count as named, because such
+// recordCause remembers that a word with some text sends a file or folder. One of many values does not count as named, because such
 // a list usually comes from a glob or from find.
-func (j *Job) recordOrigin(file, text string, isOneOfMany bool) {
-	j.arguments[file] = true
-	o := origin{"named in the command", true}
-	if file != path.Clean(filepath.ToSlash(text)) {
-		o = origin{reason: "matches " + text}
-	} else if pattern := j.matchedBy[file]; pattern != "" {
-		o = origin{reason: "matches " + pattern}
-	} else if isOneOfMany {
-		o = origin{reason: "named by a value"}
+func (j *Job) recordCause(file string, w word, text string, isOneOfMany bool) {
+	j.Arguments[file] = true
+	cause := draft.Cause{Reason: "named in the command", Origin: draft.Named}
+	switch pattern := j.matchedBy[file]; {
+	case j.isUntyped[w]:
+		cause = draft.Cause{Reason: "named in a function of your shell", Origin: draft.Added}
+	case file != path.Clean(filepath.ToSlash(text)):
+		cause = draft.Cause{Reason: "matches " + text, Origin: draft.Matched}
+	case pattern != "":
+		cause = draft.Cause{Reason: "matches " + pattern, Origin: draft.Matched}
+	case isOneOfMany:
+		cause = draft.Cause{Reason: "named by a value", Origin: draft.Matched}
 	}
-	if !j.origins[file].isNamed {
-		j.origins[file] = o
+	if cause.Origin >= j.Causes[file].Origin {
+		j.Causes[file] = cause
 	}
 }
 
 // recordExclusion remembers the value of an option such as --exclude, which sends no file.
 func (j *Job) recordExclusion(w word) {
 	names := expansions(w.Value, j.values)
-	j.excluded = append(j.excluded, names...)
+	j.Excluded = append(j.Excluded, names...)
 	if w.Role != calls.Ambiguous || !hasValue(w) { // Package unsent warns of a literal name.
 		return
 	}
@@ -61,42 +56,7 @@ func (j *Job) recordValueFiles(args []string, o *Options) {
 	}
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // Otherwise it is standard input or a pipe.
-			j.valueFiles = append(j.valueFiles, sent.File{Path: path.Clean(filepath.ToSlash(name)), Bytes: info.Size(), Reason: "its lines are the units' values", Named: true})
+			j.ValueFiles[path.Clean(filepath.ToSlash(name))] = info.Size()
 		}
 	}
-}
-
-// Explain adds the files of values to the files of the generated job.yaml, and replaces their reasons by those from the command line.
-func (j *Job) Explain(files []sent.File) []sent.File {
-	for _, list := range j.valueFiles {
-		if !slices.ContainsFunc(files, func(f sent.File) bool { return f.Path == list.Path }) {
-			files = append(files, list)
-		}
-	}
-	for i := range files {
-		f := &files[i]
-		if o, inCommand := j.origins[f.Path]; inCommand {
-			f.Reason, f.Named = o.reason, o.isNamed
-		} else if f.Path == j.pipedFile {
-			f.Path = "standard input"
-		}
-	}
-	return j.withContentsOfWheels(files)
-}
-
-// CheckExclusions returns a warning if the command excludes files that are sent all the same, or "". A folder is always sent whole,
-// because each program has its own rules for patterns, and a file that is wrongly left out would change the result.
-func (j *Job) CheckExclusions(files []sent.File) string {
-	var found []string
-	for _, f := range files {
-		if !f.Named && slices.ContainsFunc(j.excluded, func(pattern string) bool {
-			return doublestar.MatchUnvalidated(path.Join("**", pattern, "**"), f.Path)
-		}) {
-			found = append(found, f.Path)
-		}
-	}
-	if len(found) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the job includes %s, which the command excludes: folders and globs are sent whole, so name only the files that it needs", sent.List(found))
 }

@@ -1,4 +1,4 @@
-// Package parallel translates a command line in the style of GNU parallel into a job.yaml. Paths are relative to the current folder.
+// Package parallel translates a command line in the style of GNU parallel into a draft.Line. Paths are relative to the current folder.
 package parallel
 
 import (
@@ -15,13 +15,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
-
-// resultsPrefix starts the name of a results folder of any version of gridctl parallel. See manifest.TemporaryResultsPrefix.
-const resultsPrefix = "parallel-results-"
 
 // Options are the flags of the command line.
 type Options struct {
@@ -32,7 +29,7 @@ type Options struct {
 	Packages     []string // each may list several, separated by commas
 	Environment  string
 	Inputs       []string
-	Env          []string // see jobfile.ParseEnv
+	Env          []string // see draft.ParseEnv
 	Group        string
 	Memory       string
 	Timeout      time.Duration
@@ -69,15 +66,15 @@ func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
 
 // Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
 func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
-	j := &Job{values: &values{}, origins: map[string]origin{}, arguments: map[string]bool{}, matchedBy: map[string]string{}, pipedFile: o.PipedFile}
+	j := &Job{values: &values{}, matchedBy: map[string]string{}, isUntyped: map[word]bool{}}
+	j.Line = draft.Line{Causes: map[string]draft.Cause{}, Arguments: map[string]bool{}, ValueFiles: map[string]int64{}, PipedFile: o.PipedFile}
 	j.windows = newWindowsLine(j, args, &o)
 	j.windows.convertOptions()
 	args, err := j.windows.expandSources(args)
 	if err != nil {
 		return nil, err
 	}
-	units := &writer{}
-	words, err := j.readUnits(args, stdin, &o, units)
+	words, err := j.readUnits(args, stdin, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -102,15 +99,9 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 		j.warn("-j1 has no effect: units are independent, so they run at the same time and do not see each other's files: " +
 			"join commands that depend on each other with &&")
 	}
-	w := &writer{}
-	if err := j.writeSettings(w, c, &o); err != nil {
+	if err := j.define(c, &o); err != nil {
 		return nil, err
 	}
-	w.section("units", true)
-	if c.numbered {
-		fmt.Fprintln(w, "  first: 1")
-	}
-	j.YAML = append(w.Bytes(), units.Bytes()...)
 	return j, nil
 }
 
@@ -123,8 +114,8 @@ func (j *Job) warn(text string) {
 	}
 }
 
-// readUnits reads the values and writes the keys of units. It returns the command's words.
-func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (words []string, err error) {
+// readUnits reads the values and sets the keys of units. It returns the command's words.
+func (j *Job) readUnits(args []string, stdin io.Reader, o *Options) (words []string, err error) {
 	if o.splits() {
 		words, file, err := fileToSplit(args, o)
 		if err != nil {
@@ -133,7 +124,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		if o.PerUnit == 0 && (o.PipePart || o.Header != "") {
 			j.note("blocks may end at other records than in GNU parallel; -N gives each unit a fixed number of records")
 		}
-		return words, writeSplit(w, file, o)
+		return words, defineSplit(&j.Definition.Units, file, o)
 	}
 	if o.Block != "" {
 		return nil, jobs.Errorf(jobs.Invalid, "--block goes with --pipe or --pipepart")
@@ -161,7 +152,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 	if o.Colsep != "" {
 		j.warn(j.values.quotedCell())
 	}
-	j.values.write(w)
+	j.Definition.Units = j.values.units()
 	return words, nil
 }
 
@@ -274,46 +265,40 @@ func (j *Job) tagLine(o *Options) (string, error) {
 	return tag, nil
 }
 
-// writeSettings writes all keys but units.
-func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
-	inputs, folders, err := j.findFiles(c.words, o)
+// define sets all keys but units.
+func (j *Job) define(c *command, o *Options) error {
+	for _, w := range c.inFunctions {
+		j.isUntyped[w] = !slices.Contains(c.words, w)
+	}
+	words := slices.Concat(c.words, c.inFunctions)
+	inputs, folders, err := j.findFiles(words, o)
 	if err != nil {
 		return err
 	}
 	for _, input := range o.Inputs {
-		j.origins[path.Clean(filepath.ToSlash(input))] = origin{"named by --input", true}
+		j.Causes[path.Clean(filepath.ToSlash(input))] = draft.Cause{Reason: "named by --input", Origin: draft.Named}
 	}
-	env, envErr := jobfile.ParseEnv(o.Env)
+	j.Functions, j.SuggestsPython = functionsForScripts(), slices.ContainsFunc(words, suggestsPython)
+	env, envErr := draft.ParseEnv(o.Env)
 	maxFailures, haltErr := failureLimit(o.Halt)
 	for _, v := range c.env {
-		env = jobfile.SetVariable(env, v)
+		env = draft.SetVariable(env, v)
 	}
-	list := c.follow(env, j.values)
-	for _, name := range list.Functions {
-		env, _ = appendFunction(env, name)
+	j.Definition = manifest.Definition{
+		Name: cmp.Or(o.Name, "parallel"), Command: c.argv, Env: env, Units: j.Definition.Units,
+		Packages: manifest.PackageList{Specs: splitPackages(o.Packages), Environment: o.Environment},
+		Inputs:   slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)), Folders: folders,
+		Group: o.Group, Memory: o.Memory, Keep: o.Keep, Cores: o.Cores, Reuse: o.Reuse, MaxFailures: maxFailures, SuccessCodes: o.SuccessCodes,
 	}
-	if len(o.Packages) == 0 && o.Environment == "" {
-		j.findSoftware(list, c.words)
+	if c.numbered {
+		j.Definition.Units.First = 1
 	}
-	w.text("name", cmp.Or(o.Name, "parallel"))
-	w.list("command", c.argv)
-	w.section("env", len(env) > 0)
-	for _, v := range env {
-		fmt.Fprintf(w, "  %s: %s\n", quoted(v.Name), quoted(v.Value))
+	if o.Timeout != 0 {
+		j.Definition.Timeout = o.Timeout.String()
 	}
-	w.list("packages", splitPackages(o.Packages))
-	w.text("environment", cmp.Or(o.Environment, j.ProjectFile))
-	w.list("inputs", slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)))
-	w.list("folders", folders)
-	w.text("group", o.Group)
-	w.text("memory", o.Memory)
-	w.value("timeout", quoted(o.Timeout.String()), o.Timeout != 0)
-	w.text("keep", o.Keep)
-	w.value("cores", o.Cores, o.Cores != 0)
-	w.value("reuse", true, o.Reuse)
-	w.value("retries", o.Tries-1, o.Tries != 0)
-	w.value("max_failures", maxFailures, maxFailures != "")
-	w.list("success_codes", o.SuccessCodes)
+	if o.Tries != 0 {
+		j.Definition.Retries = fmt.Sprint(o.Tries - 1)
+	}
 	return cmp.Or(envErr, haltErr)
 }
 

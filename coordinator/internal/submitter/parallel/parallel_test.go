@@ -1,7 +1,6 @@
 package parallel
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,9 +10,10 @@ import (
 	"testing/fstest"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -48,10 +48,36 @@ func planOf(t *testing.T, line string, o Options) *plan.Plan {
 	t.Helper()
 	j, err := Translate(strings.Split(line, "¦"), strings.NewReader("x\ny z\n"), o)
 	must(t, err)
-	spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, j.YAML)
+	d, _ := draftOf(t, j)
+	return planFor(t, d.Spec)
+}
+
+// draftOf prepares a job without solving packages. It also returns all warnings.
+func draftOf(t *testing.T, j *Job) (_ *draft.Draft, warnings []string) {
+	t.Helper()
+	warnings = slices.Clone(j.Warnings)
+	notify := func(n notice.Notice) {
+		if n.Kind == notice.Warning && !strings.Contains(n.Text, "may be private") {
+			warnings = append(warnings, n.Text)
+		}
 	}
+	d, err := draft.Prepare(t.Context(), draft.Source{Line: &j.Line}, draft.Options{Purpose: draft.Save, Notify: notify})
+	if err != nil {
+		t.Fatalf("%v\n%s", err, yamlOf(t, j))
+	}
+	d.Warn(d.Contents(nil), notify)
+	return d, warnings
+}
+
+func yamlOf(t *testing.T, j *Job) string {
+	t.Helper()
+	text, err := j.Definition.YAML()
+	must(t, err)
+	return string(text)
+}
+
+func planFor(t *testing.T, spec *manifest.Spec) *plan.Plan {
+	t.Helper()
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)
 	p, err := plan.Open(build.Manifest, build.ReadBlob)
@@ -114,7 +140,7 @@ func TestJobFile(t *testing.T) {
 command: ["python", "fit.py", "${arg}"]
 packages: ["python=3.12", "numpy>=1,<3", "pandas"]
 inputs: ["*.py"]
-folders: ["data", "out"]
+folders: ["*"]
 group: "hr"
 memory: "2GiB"
 timeout: "1h0m0s"
@@ -122,8 +148,8 @@ units:
   parameters:
     arg: ["a"]
 `
-	if must(t, err); string(j.YAML) != want || len(j.Notes)+len(j.Warnings) != 0 {
-		t.Errorf("%q\n%s", j.Notes, j.YAML)
+	if must(t, err); yamlOf(t, j) != want || len(j.Notes)+len(j.Warnings) != 0 {
+		t.Errorf("%q\n%s", j.Notes, yamlOf(t, j))
 	}
 }
 
@@ -136,8 +162,8 @@ func TestLinesOfValues(t *testing.T) {
 		"a\nb\n\n": {`["a", "b", ""]`, `line 3 of standard input is passed as it is: ""`},
 	} {
 		j, err := Translate([]string{"echo"}, strings.NewReader(text), Options{})
-		if must(t, err); !strings.Contains(string(j.YAML), want.values) || strings.Join(j.Warnings, "") != want.note {
-			t.Errorf("%q: %q\n%s", text, j.Notes, j.YAML)
+		if must(t, err); !strings.Contains(yamlOf(t, j), want.values) || strings.Join(j.Warnings, "") != want.note {
+			t.Errorf("%q: %q\n%s", text, j.Notes, yamlOf(t, j))
 		}
 	}
 }
@@ -154,9 +180,10 @@ func TestEnvironmentOfTheProject(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		must(t, os.CopyFS(".", fstest.MapFS{"requirements.txt": {Data: []byte(c.requirements)}, "pyproject.toml": {Data: []byte(c.pyproject)}}))
-		j := &Job{}
-		j.findSoftware(calls.List{}, calls.Classify([]string{"python3"}))
-		if got := j.ProjectFile; got != c.want {
+		j, err := Translate([]string{"python3", ":::", "1"}, nil, Options{})
+		must(t, err)
+		_, err = draft.Prepare(t.Context(), draft.Source{Line: &j.Line}, draft.Options{Purpose: draft.Save, Notify: func(notice.Notice) {}})
+		if got := j.Definition.Packages.Environment; got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

@@ -1,18 +1,16 @@
 package parallel
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
 
-	"idlegrid/jobs"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/plan"
+	"idlegrid/jobs/notice"
 )
 
 func inPinnedProject(t *testing.T) {
@@ -31,26 +29,35 @@ func inPinnedProject(t *testing.T) {
 	t.Setenv("BASH_FUNC_fit%%", "() {  wc a.idx \"$1\"\n}")
 }
 
-// pinnedJob returns the job.yaml of a row, which has either its keys, or "COMMAND ::: VALUES [--input FILES]".
-func pinnedJob(t *testing.T, row string) []byte {
-	command, rest, isOneLine := strings.Cut(row, " ::: ")
-	if !isOneLine {
-		return []byte("name: j\n" + strings.ReplaceAll(row, " ¦ ", "\n") + "\n")
-	}
+// translateRow translates "COMMAND ::: VALUES [--input FILES]".
+func translateRow(t *testing.T, row string, o Options) *Job {
+	t.Helper()
+	command, rest, _ := strings.Cut(row, " ::: ")
 	values, inputs, _ := strings.Cut(rest, " --input ")
-	j, err := Translate(append([]string{command, ":::"}, strings.Fields(values)...), nil, Options{Inputs: strings.Fields(inputs)})
+	o.Inputs = append(o.Inputs, strings.Fields(inputs)...)
+	j, err := Translate(append([]string{command, ":::"}, strings.Fields(values)...), nil, o)
 	must(t, err)
-	return j.YAML
+	return j
 }
 
-func loadPlan(t *testing.T, yaml []byte) (*manifest.Spec, *plan.Plan) {
-	spec, err := manifest.Read(bytes.NewReader(yaml), "job.yaml", ".", nil)
-	must(t, err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	must(t, err)
-	p, err := plan.Open(build.Manifest, build.ReadBlob)
-	must(t, err)
-	return spec, p
+// draftOfRow prepares a row for translateRow, or one that has the keys of a job.yaml.
+func draftOfRow(t *testing.T, row string, reuse bool) *draft.Draft {
+	t.Helper()
+	if strings.Contains(row, " ::: ") {
+		d, _ := draftOf(t, translateRow(t, row, Options{Reuse: reuse}))
+		return d
+	}
+	return draftOfYAML(t, fmt.Sprintf("name: j\nreuse: %t\n%s\n", reuse, strings.ReplaceAll(row, " ¦ ", "\n")))
+}
+
+func draftOfYAML(t *testing.T, yaml string) *draft.Draft {
+	t.Helper()
+	source := draft.Source{Path: draft.Stdin, Stdin: strings.NewReader(yaml)}
+	d, err := draft.Prepare(t.Context(), source, draft.Options{Purpose: draft.Save, Notify: func(notice.Notice) {}})
+	if err != nil {
+		t.Fatalf("%v\n%s", err, yaml)
+	}
+	return d
 }
 
 // Users' seeds and reused results depend on these values, so a row must not be updated to fit the code.
@@ -60,12 +67,13 @@ func TestJobsKeepTheirFilesSeedsAndReuseKeys(t *testing.T) {
 	inPinnedProject(t)
 	for line := range strings.Lines(string(table)) {
 		row, want, _ := strings.Cut(strings.TrimSpace(line), " → ")
-		yaml := pinnedJob(t, row)
-		spec, plain := loadPlan(t, yaml)
-		_, reusing := loadPlan(t, append(yaml, "reuse: true\n"...))
-		unit, err := reusing.Unit(0)
+		spec := draftOfRow(t, row, false).Spec
+		plain := planFor(t, spec)
+		unit, err := planFor(t, draftOfRow(t, row, true).Spec).Unit(0)
 		must(t, err)
-		if got := fmt.Sprintf("%s seeds %x key %x", slices.Concat(spec.Inputs, spec.UnitInputs), plain.Identity[:4], unit.Key[:4]); got != want {
+		seed := unit.Env[slices.IndexFunc(unit.Env, func(v manifest.EnvVar) bool { return v.Name == "GRID_SEED" })].Value
+		got := fmt.Sprintf("%s seeds %x key %x GRID_SEED %s", slices.Concat(spec.Inputs, spec.UnitInputs), plain.Identity[:4], unit.Key[:4], seed)
+		if got != want {
 			t.Errorf("%s → %s\nwant %s", row, got, want)
 		}
 	}

@@ -11,21 +11,20 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 // blockSize matches GNU parallel's sizes, in which K is 1,024 and k is 1,000.
 var blockSize = regexp.MustCompile(`^(\d+(?:\.\d+)?)([kKmMgG]i?|)$`)
 
-// writeSplit writes the keys of units for --pipe and --pipepart.
-func writeSplit(w *writer, file string, o *Options) error {
-	w.text("  split", file)
+// defineSplit sets the keys of units for --pipe and --pipepart.
+func defineSplit(units *manifest.UnitDefinition, file string, o *Options) error {
 	header := strings.Replace(o.Header, ":", "1", 1)
 	if _, err := strconv.ParseUint(header, 10, 16); err != nil && header != "" {
 		return unsupported("--header "+o.Header, "write --header : for one line, or the number of lines")
 	}
-	fmt.Fprintf(w, "  header: %s\n", cmp.Or(header, "0"))
-	if o.PerUnit > 0 {
-		fmt.Fprintf(w, "  records: %d\n", o.PerUnit)
+	if units.Split, units.Header = file, cmp.Or(header, "0"); o.PerUnit > 0 {
+		units.Records = uint(o.PerUnit)
 		return nil
 	}
 	match := blockSize.FindStringSubmatch(cmp.Or(o.Block, "1M"))
@@ -40,7 +39,7 @@ func writeSplit(w *writer, file string, o *Options) error {
 		}
 		size *= math.Pow(base, float64(1+strings.Index("kmg", strings.ToLower(unit[:1]))))
 	}
-	w.text("  block", fmt.Sprintf("%.0fB", size))
+	units.Block = fmt.Sprintf("%.0fB", size)
 	return err
 }
 

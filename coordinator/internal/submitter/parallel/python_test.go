@@ -1,17 +1,14 @@
 package parallel
 
 import (
-	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
-	"idlegrid/coordinator/internal/submitter/pythonenv"
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/software"
-	"idlegrid/jobs/manifest"
 )
 
 func TestPythonOfACommand(t *testing.T) {
@@ -33,36 +30,31 @@ func TestPythonOfACommand(t *testing.T) {
 	} {
 		j, err := Translate([]string{command, ":::", "1"}, nil, Options{Inputs: []string{"*.py"}})
 		must(t, err)
-		spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
-		must(t, err)
-		s := software.PythonSources(spec, j.Arguments())
-		if got := fmt.Sprintf("%s {%s %s %s %s}", software.PythonOf(j.Programs), s.Scripts, s.Imports, s.Modules, s.Code); got != want && software.PythonOf(j.Programs)+want != "" {
+		d, _ := draftOf(t, j)
+		s := software.PythonSources(d.Spec, j.Arguments)
+		if got := fmt.Sprintf("%s {%s %s %s %s}", pythonOf(d), s.Scripts, s.Imports, s.Modules, s.Code); got != want && pythonOf(d)+want != "" {
 			t.Errorf("%s: %s, want %s", command, got, want)
 		}
-		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || software.PythonOf(j.Programs) != "" {
-			t.Errorf("%s with -p: %+v, %v", command, j, err)
-		}
 	}
+}
+
+// pythonOf returns the name of the Python whose packages go with a job, or "".
+func pythonOf(d *draft.Draft) string {
+	var programs []string
+	for _, c := range d.Spec.Calls {
+		programs = append(programs, c.Program)
+	}
+	return software.PythonOf(programs)
 }
 
 func TestEveryCommandOfAListIsSearchedForPython(t *testing.T) {
 	inProject(t)
 	j, err := Translate([]string{":::", "python -m a 1", "python -m a 2", "python -c 'import b'", "python -m c", "python -c 'import d'"}, nil, Options{})
 	must(t, err)
-	spec, _ := loadPlan(t, j.YAML)
-	sources := software.PythonSources(spec, j.Arguments())
+	d, _ := draftOf(t, j)
+	sources := software.PythonSources(d.Spec, j.Arguments)
 	if got, want := fmt.Sprint(sources.Modules, sources.Code), "[a c] [import b import d]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
-func TestDataOfAnEditablePackageNeedsConsent(t *testing.T) {
-	inProject(t)
-	j, files := &Job{}, map[string]int64{"a/__init__.py": 1, "a/patients.csv": 1}
-	must(t, j.UsePackages(software.Choice{Python: pythonenv.Choice{Wheels: []pythonenv.Wheel{{Name: "built.whl", Files: files}, {Name: "draft.whl", Files: files, Editable: true}}}}, "p"))
-	d := sent.Describe(sent.Job{Files: j.Explain([]sent.File{{Path: "p/built.whl"}, {Path: "p/draft.whl"}})})
-	if !strings.HasPrefix(d.Summary, "4 files") || !strings.Contains(d.Warning, "1 file that") || !strings.Contains(d.Warning, "draft.whl/a/patients.csv") {
-		t.Errorf("%+v", d)
 	}
 }
 
@@ -70,8 +62,12 @@ func TestPythonInAScriptGetsTheProjectsPackages(t *testing.T) {
 	inPinnedProject(t)
 	must(t, os.WriteFile("requirements.txt", []byte("numpy"), 0o600))
 	for row, want := range map[string]bool{"bash run.sh ::: 1": true, "pytest fit.py ::: 1": true, "bash count.sh ::: 1": false} {
-		if yaml := pinnedJob(t, row); bytes.Contains(yaml, []byte("requirements.txt")) != want {
-			t.Errorf("%s:\n%s", row, yaml)
+		if request, _ := draftOfRow(t, row, false).Spec.Packages(); len(request.Pip) > 0 != want {
+			t.Errorf("%s: %+v", row, request)
+		}
+		d, _ := draftOf(t, translateRow(t, row, Options{Packages: []string{"r-base"}}))
+		if request, _ := d.Spec.Packages(); len(request.Pip) > 0 {
+			t.Errorf("%s with -p: %+v", row, request)
 		}
 	}
 }
@@ -90,11 +86,8 @@ func TestNotebookIsReadLikeAScript(t *testing.T) {
 	inProject(t)
 	must(t, os.WriteFile("rate.csv", nil, 0o600))
 	must(t, os.WriteFile("a.ipynb", []byte(`{"cells": [{"cell_type": "code", "source": "import helpers\nopen('rate.csv')"}]}`), 0o600))
-	file, err := jobfile.Read(bytes.NewReader(pinnedJob(t, "papermill a.ipynb ::: out.ipynb")), jobfile.Stdin)
-	must(t, err)
-	certain, review, err := file.Missing()
-	must(t, err)
-	if got := fmt.Sprint(file.Spec.Imports, append(certain, review.Mentioned...)); got != "[helpers.py] [rate.csv]" {
+	d := draftOfRow(t, "papermill a.ipynb ::: out.ipynb", false)
+	if got := fmt.Sprint(d.Spec.Imports, slices.Concat(d.Missing())); got != "[helpers.py] [rate.csv]" {
 		t.Error(got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"idlegrid/jobs"
 )
 
-// maxValueBytes bounds the values of one source. They become part of a job.yaml, which has the same limit.
+// maxValueBytes bounds the values of one source. A job.yaml from --save has the same limit.
 const maxValueBytes = 1 << 20
 
 // source is one list of values. The units are all combinations of the sources' values.

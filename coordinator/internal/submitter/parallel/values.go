@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxRows bounds the units of a job that lists the values of each. More do not fit into a job.yaml.
+	// maxRows bounds the units of a job that lists the values of each.
 	maxRows = 200_000
 	// countColumn is the parameter with the number of a unit's values, if that differs between units.
 	countColumn = "values"
@@ -157,14 +157,10 @@ func (v *values) setRows(rows [][]string, atLeast int) {
 	}
 }
 
-// write writes the keys of units.
-func (v *values) write(w *writer) {
+// units returns the values as the keys of units.
+func (v *values) units() manifest.UnitDefinition {
 	if v.Product {
-		w.section("  parameters", true)
-		for _, c := range v.Columns {
-			w.list("    "+c.Name, c.Values)
-		}
-		return
+		return manifest.UnitDefinition{Parameters: v.Columns}
 	}
 	var names []string
 	for _, c := range v.Columns {
@@ -173,15 +169,15 @@ func (v *values) write(w *writer) {
 	if v.counts != nil {
 		names = append(names, countColumn)
 	}
-	w.section("  table", true)
-	w.row(names)
+	table := [][]string{names}
 	for unit := range v.Units() {
 		row := v.Row(unit)
 		if v.counts != nil {
 			row = append(row, strconv.Itoa(v.counts[unit]))
 		}
-		w.row(row)
+		table = append(table, row)
 	}
+	return manifest.UnitDefinition{Table: table}
 }
 
 // withPositions replaces the names from --header in a text, as in {size/.}, by their positions.

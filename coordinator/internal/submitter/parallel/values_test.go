@@ -60,7 +60,7 @@ func TestPipeOptionsBecomeKeysOfSplit(t *testing.T) {
 	} {
 		j, err := Translate([]string{"e"}, nil, c.options)
 		must(t, err)
-		if _, units, _ := strings.Cut(string(j.YAML), "units:\n"); units != c.want || (len(j.Notes) > 0) != c.noted {
+		if _, units, _ := strings.Cut(yamlOf(t, j), "units:\n"); units != c.want || (len(j.Notes) > 0) != c.noted {
 			t.Errorf("%+v: got %q and the notes %q", c.options, units, j.Notes)
 		}
 	}

@@ -79,8 +79,8 @@ func TestWindowsLineGivesTheJobOfBash(t *testing.T) {
 	must(t, err)
 	bash, err := Translate(strings.Fields(`python scripts/mean.py {} out/{/} ::: data/B.CSV data/a.csv`), nil, Options{Inputs: []string{"conf/*"}})
 	must(t, err)
-	if string(windows.YAML) != string(bash.YAML) {
-		t.Errorf("from cmd.exe:\n%s\nfrom bash:\n%s", windows.YAML, bash.YAML)
+	if yamlOf(t, windows) != yamlOf(t, bash) {
+		t.Errorf("from cmd.exe:\n%s\nfrom bash:\n%s", yamlOf(t, windows), yamlOf(t, bash))
 	}
 }
 

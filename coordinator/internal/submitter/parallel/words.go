@@ -1,8 +1,6 @@
 package parallel
 
 import (
-	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -38,42 +36,8 @@ func readScript(script string, variables []manifest.EnvVar) ([]word, []calls.Cal
 	return words, list.Calls
 }
 
-// follow lists the calls of all units, including those in the scripts of the current folder. env has all variables of the job.
-func (c *command) follow(env []manifest.EnvVar, v *values) calls.List {
-	job, anyUnit := calls.Job{Env: functionsForScripts(), Units: 1, IsFile: isFile, Read: readScriptFile}, manifest.Values{}
-	for i, name := range c.placeholders {
-		anyUnit[name] = calls.Placeholder(i)
-	}
-	job.Words, env = anyUnit.Command(&manifest.Manifest{Args: c.argv, Env: env})
-	for _, variable := range env {
-		job.Env[variable.Name] = variable.Value
-	}
-	if program := job.Words[0]; !strings.Contains(program, "/") && isFile(program) { // as in job.yaml
-		job.Words[0] = "./" + program
-	}
-	if len(v.Columns) > 0 {
-		job.Units = v.Units()
-	}
-	job.Values = func(unit uint64) (row []string) {
-		all := v.Values(1, unit).WithPathParts()
-		for _, name := range c.placeholders {
-			row = append(row, all[name])
-		}
-		return row
-	}
-	return calls.Follow(job)
-}
-
-func isFile(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular()
-}
-
-func readScriptFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // It is only read.
-	return io.ReadAll(io.LimitReader(f, calls.MaxScript+1))
+// suggestsPython reports whether a word may run Python without a call that shows it, as the script after pytest does.
+func suggestsPython(w word) bool {
+	return calls.LanguageOfFile(w.Value, "") == calls.Python || w.Value == "papermill" ||
+		calls.LanguageOfProgram(w.Value) == calls.Python && !strings.Contains(w.Value, "/")
 }

@@ -1,7 +1,6 @@
 package parallel
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs/calls"
 )
@@ -75,12 +73,11 @@ func wrap(t *testing.T, random *rand.Rand, command string) (_ string, mayWarn bo
 func softwareOf(t *testing.T, command string) (_ string, warnings []string) {
 	j, err := Translate([]string{command, ":::", "1"}, nil, Options{NoValues: true})
 	must(t, err)
-	file, err := jobfile.Read(bytes.NewReader(j.YAML), jobfile.Stdin)
-	must(t, err)
-	s := software.PythonSources(file.Spec, j.Arguments())
+	d, warnings := draftOf(t, j)
+	s := software.PythonSources(d.Spec, j.Arguments)
 	s.Inputs = slices.DeleteFunc(s.Inputs, func(name string) bool { return strings.HasPrefix(name, "layer") })
-	warnings = slices.DeleteFunc(append(j.Warnings, file.Spec.Notes...), func(w string) bool { return !strings.HasPrefix(w, "cannot tell") })
-	return fmt.Sprint(software.PythonOf(j.Programs), s), warnings
+	warnings = slices.DeleteFunc(append(warnings, d.Spec.Notes...), func(w string) bool { return !strings.HasPrefix(w, "cannot tell") })
+	return fmt.Sprint(pythonOf(d), s), warnings
 }
 
 func TestWrappingKeepsModulesAndPackages(t *testing.T) {
@@ -132,13 +129,11 @@ func TestFunctionsThatAScriptCalls(t *testing.T) {
 	for name, body := range map[string]string{"outer": "query_db", "query_db": "PGPASSWORD=x psql", "sort": "command sort"} {
 		t.Setenv(calls.FunctionVariable(name), "() { "+body+"\n}")
 	}
-	if spec, _ := loadPlan(t, pinnedJob(t, "bash run.sh ::: 1")); len(spec.Job.Env) != 1 || spec.Job.Env[0].Name != calls.FunctionVariable("outer") {
+	if spec := draftOfRow(t, "bash run.sh ::: 1", false).Spec; len(spec.Job.Env) != 1 || spec.Job.Env[0].Name != calls.FunctionVariable("outer") {
 		t.Error(spec.Job.Env)
 	}
 	must(t, os.WriteFile("lib", []byte("query_db"), 0o600))
-	file, err := jobfile.Read(bytes.NewReader(pinnedJob(t, ". ./lib ::: 1")), jobfile.Stdin)
-	must(t, err)
-	if missing, _, err := file.Missing(); err != nil || fmt.Sprint(missing) != "[$query_db]" {
-		t.Error(missing, err)
+	if missing, _ := draftOfRow(t, ". ./lib ::: 1", false).Missing(); fmt.Sprint(missing) != "[$query_db]" {
+		t.Error(missing)
 	}
 }

@@ -21,6 +21,8 @@ type CollectOptions struct {
 	Except []string
 	// Written remembers which files were collected from this results folder into this target.
 	Written Written
+	// Temporary is set if no later Collect uses this results folder. Written then remembers only the folders; see Deliveries.
+	Temporary bool
 	// Table is the file of a table that no result may overwrite. It is optional.
 	Table string
 	// IsInput reports whether a file in the target is an input of the job, and therefore not stale. If that is not certain, the
@@ -81,7 +83,10 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	slices.Sort(c.result.Stale)
 	slices.SortFunc(c.result.Withheld, func(a, b Withheld) int { return strings.Compare(a.Path, b.Path) })
 	// The files that were written before a failure are recorded too.
-	return c.result, errors.Join(err, o.Written.recordCollected(f.dir, target.dir, c.written))
+	if err = errors.Join(err, o.Written.recordDeliveries(target)); !o.Temporary {
+		err = errors.Join(err, o.Written.recordCollected(f.dir, target.dir, c.written))
+	}
+	return c.result, err
 }
 
 // collection is the state of one call of Collect.

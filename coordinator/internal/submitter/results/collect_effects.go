@@ -49,7 +49,7 @@ func (c *collection) makeFolder(name string) error {
 	if _, blocked, err := c.target.inspect(inside); blocked != nil || err != nil {
 		return err
 	}
-	return c.target.root.MkdirAll(name, folderPerm)
+	return c.target.makeFolder(name)
 }
 
 // withExecutable returns permissions that let all who may read a file also run it.

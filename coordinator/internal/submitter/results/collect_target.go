@@ -16,6 +16,7 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/record"
 )
 
@@ -24,6 +25,8 @@ type target struct {
 	root *os.Root
 	dir  string // absolute
 	temp string // the name of the file that is being written
+	// effects has the folders into which files were written, by their paths.
+	effects map[string]folders.Delivery
 
 	windows       bool
 	holdsSettings bool     // hidden names at its top level may configure the user's tools
@@ -36,6 +39,7 @@ func openTarget(dir string, from *Folder, table string) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
+	effects := map[string]folders.Delivery{".": effectOn(dir)}
 	if err := os.MkdirAll(dir, folderPerm); err != nil {
 		return nil, err
 	}
@@ -43,7 +47,7 @@ func openTarget(dir string, from *Folder, table string) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{dir: dir, temp: from.exportTempName(), windows: from.system == "windows", holdsSettings: holdsSettings(info)}
+	t := &target{dir: dir, effects: effects, temp: from.exportTempName(), windows: from.system == "windows", holdsSettings: holdsSettings(info)}
 	if results, err := filepath.Rel(dir, from.dir); err == nil { // Otherwise it is on another drive.
 		for _, name := range []string{unitsFolder, combinedFolder, indexFile, jobFile, lockFile} {
 			t.reserved = append(t.reserved, strings.ToLower(path.Join(filepath.ToSlash(results), name))+"/")
@@ -190,7 +194,7 @@ func (t *target) checkLink(link, rest string) (string, error) {
 // write gives a file its name only when it is complete, and returns its digest. It keeps the permissions of the file that it
 // replaces, which may be nil.
 func (t *target) write(name string, content record.Content, executable bool, replaced fs.FileInfo) (jobs.Digest, error) {
-	if err := t.root.MkdirAll(path.Dir(name), folderPerm); err != nil {
+	if err := t.makeFolder(path.Dir(name)); err != nil {
 		return jobs.Digest{}, err
 	}
 	temp, sum := path.Join(path.Dir(name), t.temp), sha256.New()

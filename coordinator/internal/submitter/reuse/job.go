@@ -1,7 +1,9 @@
 package reuse
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -31,6 +33,8 @@ type Job struct {
 	Plan *plan.Plan
 	// Missing lists the units that run, in ascending order. Unit i of the submitted job is Missing[i].
 	Missing []uint64
+	// Changes lists the files and settings that make units run again, compared with the job's last run. It may be empty.
+	Changes string
 
 	store      Store
 	distrusted pcSet
@@ -48,6 +52,8 @@ type Options struct {
 	DryRun bool
 	// Notify receives warnings. It may be called from any goroutine.
 	Notify func(notice.Notice)
+	// Project is optional. Without it, there is no comparison with the job's last run.
+	Project *Project
 }
 
 // Select looks up the result of each unit of a job that reuses results, and deletes old results of other jobs.
@@ -57,6 +63,10 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		return nil, err
 	}
 	now := time.Now()
+	compared, err := s.compareWithLastRun(p, o.Project, now)
+	if err != nil {
+		return nil, err
+	}
 	reused := make([]jobs.Digest, p.Manifest.Units)
 	first := make(map[jobs.Digest]int, len(reused))
 	var warnOfTwins sync.Once
@@ -74,25 +84,48 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 			})
 		}
 		first[unit.Key] = n
-		if reused[n], err = s.claim(p.Manifest, unit.Key, distrusted, now, o); err != nil {
+		keys, err := keysToTry(unit.Key, uint64(n), compared.equivalent)
+		if err != nil {
+			return nil, err
+		}
+		if reused[n], err = s.claim(p.Manifest, keys, distrusted, now, o); err != nil {
 			return nil, err
 		}
 	}
 	if !o.DryRun {
-		if err := s.prune(MaxBytes, now.Add(-timeResolution)); err != nil {
-			o.Notify(notice.Warningf("cannot delete old saved results: %v", err))
-		}
+		s.finishSelection(p.Manifest, compared, now, o.Notify)
 	}
-	return s.newJob(p, reused, distrusted, now, o.Notify), nil
+	j := s.newJob(p, reused, distrusted, now, o.Notify)
+	if len(j.Missing) > 0 {
+		j.Changes = compared.changes(j.Reused() > 0)
+	}
+	return j, nil
 }
 
-// claim returns the digest of the saved result that a unit of job m can reuse, or zero, and marks the result as used.
-func (s Store) claim(m *manifest.Manifest, key jobs.Digest, distrusted pcSet, now time.Time, o Options) (jobs.Digest, error) {
+// finishSelection records a run, and deletes old results. A failure costs only time or space, so it is a warning.
+func (s Store) finishSelection(m *manifest.Manifest, c comparison, now time.Time, notify func(notice.Notice)) {
+	if c.project != nil {
+		if err := s.saveRun(c.project.Dir, m, c.now); err != nil {
+			notify(notice.Warningf("cannot record this run for the next one: %v", err))
+		}
+	}
+	if err := s.prune(MaxBytes, now.Add(-timeResolution)); err != nil {
+		notify(notice.Warningf("cannot delete old saved results: %v", err))
+	}
+}
+
+// claim returns the digest of the saved result that a unit of job m can reuse, or zero, and marks the result as used. keys is
+// the result of keysToTry.
+func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, distrusted pcSet, now time.Time, o Options) (_ jobs.Digest, err error) {
 	if o.Fresh && o.DryRun {
 		return jobs.Digest{}, nil
 	} else if o.Fresh {
-		return jobs.Digest{}, s.invalidate(key, now)
+		for _, key := range keys {
+			err = errors.Join(err, s.invalidate(key, now))
+		}
+		return jobs.Digest{}, err
 	}
+	key := s.firstKnown(keys)
 	var suitable bool
 	digest, err := s.load(key, func(t trailer) bool { return !distrusted.computed(t) && s.mayReuse(m, t, o) }, func(r *results.Result) error {
 		suitable = !m.IsNative() || slices.Contains(m.Platforms, environment.PlatformOf(r.Platform))
@@ -101,10 +134,13 @@ func (s Store) claim(m *manifest.Manifest, key jobs.Digest, distrusted pcSet, no
 	if err != nil || !suitable {
 		return jobs.Digest{}, err
 	}
-	if !o.DryRun {
-		err = os.Chtimes(s.resultPath(key), now, now)
+	if o.DryRun {
+		return digest, nil
 	}
-	return digest, err
+	if key != keys[0] {
+		err = s.adopt(key, keys[0])
+	}
+	return digest, cmp.Or(err, os.Chtimes(s.resultPath(keys[0]), now, now))
 }
 
 // Fingerprint returns a digest of the keys of all units of a job that reuses results, in their order.

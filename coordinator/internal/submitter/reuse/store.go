@@ -4,6 +4,7 @@
 //	DIR/results/ab/KEY   an encoded outcome, a trailer in JSON, and the trailer's length in four bytes
 //	DIR/jobs/ID          which results a submitted job reuses
 //	DIR/jobs/ID.outdated marks a job whose job.yaml was submitted again, with other units, without any having to run
+//	DIR/runs/KEY         the last run of a job in a folder, from which Select explains changes
 //	DIR/distrusted/KEY   marks a PC that was revoked or gave wrong results
 //
 // Results are a cache. They are not synced to disk and are verified whenever they are read, and a damaged one counts as absent.

@@ -24,9 +24,14 @@ type File struct {
 	Reason string `json:"reason"` // a phrase such as "matches data/*.csv"
 	// Named is set if the user has written the name of this very file, and not only its folder or a glob.
 	Named bool `json:"named"`
+	// Added is set if the user has not even written its folder or a glob.
+	Added bool `json:"-"`
 	// MayBePrivate is set if the file looks private for another reason than its name.
 	MayBePrivate bool `json:"-"`
 }
+
+// IsDoubtful reports whether the file looks private, and the user has not named it.
+func (f File) IsDoubtful() bool { return !f.Named && (f.MayBePrivate || LooksPrivate(f.Path)) }
 
 // Job lists the private parts of a job, apart from its command and values.
 type Job struct {
@@ -51,13 +56,11 @@ type Description struct {
 
 // Describe summarises a job.
 func Describe(j Job) Description {
-	d := Description{Names: []string{}}
+	d := Description{Names: []string{}, Warning: j.Warning()}
 	var bytes int64
-	var private, labels []string
+	var labels []string
 	for _, f := range j.Files {
-		if bytes += f.Bytes; !f.Named && (f.MayBePrivate || LooksPrivate(f.Path)) {
-			private = append(private, fmt.Sprintf("%s (%s)", f.Path, f.Reason))
-		}
+		bytes += f.Bytes
 	}
 	for _, g := range topLevelGroups(j.Files) {
 		d.Names, labels = append(d.Names, g.name), append(labels, g.label())
@@ -82,11 +85,21 @@ func Describe(j Job) Description {
 		phrase = "in a job " + phrase
 	}
 	d.Phrase = strings.Join(parts, ", and ") + ", " + phrase
-	if len(private) > 0 {
-		d.Warning = fmt.Sprintf("the job includes %s that may be private, and that %s can read: %s",
-			program.Count(len(private), "file"), j.Readers(), List(private))
-	}
 	return d
+}
+
+// Warning returns that of the job's Description.
+func (j Job) Warning() string {
+	var private []string
+	for _, f := range j.Files {
+		if f.IsDoubtful() {
+			private = append(private, fmt.Sprintf("%s (%s)", f.Path, f.Reason))
+		}
+	}
+	if len(private) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the job includes %s that may be private, and that %s can read: %s", program.Count(len(private), "file"), j.Readers(), List(private))
 }
 
 // Readers names the machines that can read the job.

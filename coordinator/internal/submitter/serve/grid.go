@@ -7,9 +7,9 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
@@ -29,7 +29,7 @@ func (b *gridBackend) close() error { return b.client.Close() }
 
 func (b *gridBackend) cores(ctx context.Context) int { return b.client.NativeCores(ctx) }
 
-func (b *gridBackend) check(ctx context.Context, file *jobfile.File) error {
+func (b *gridBackend) check(ctx context.Context, file *draft.Draft) error {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return err
 	}
@@ -43,13 +43,13 @@ func (b *gridBackend) check(ctx context.Context, file *jobfile.File) error {
 	return file.CoverPlatforms(ctx, b.client.PackagePlatforms)
 }
 
-func (b *gridBackend) submit(ctx context.Context, file *jobfile.File, notify func(notice.Notice)) (servedJob, error) {
+func (b *gridBackend) submit(ctx context.Context, file *draft.Draft, notify func(notice.Notice)) (servedJob, error) {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
 	submitted, err := job.Submit(ctx, b.client, file, job.SubmitOptions{
 		Notify: notify, Withdraw: true, SkipJobList: b.hasSubmitted.Load(),
-		Read: func(_ string, step func() error) error { return jobfile.Interruptibly(ctx, step) },
+		Read: func(_ string, step func() error) error { return draft.Interruptibly(ctx, step) },
 	})
 	if err != nil {
 		return nil, err

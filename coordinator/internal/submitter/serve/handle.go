@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs/ledger"
@@ -140,15 +140,8 @@ func (h *handle) start(ctx context.Context) (servedJob, error) {
 }
 
 // load checks the job.yaml, and solves and downloads its packages.
-func (h *handle) load(ctx context.Context) (*jobfile.File, error) {
-	var file *jobfile.File
-	if err := jobfile.Interruptibly(ctx, func() (err error) {
-		file, err = jobfile.Read(nil, h.Path, h.Allow...)
-		return err
-	}); err != nil {
-		return nil, err
-	}
-	return file, file.Prepare(ctx, true, h.notify)
+func (h *handle) load(ctx context.Context) (*draft.Draft, error) {
+	return draft.Prepare(ctx, draft.Source{Path: h.Path}, draft.Options{Notify: h.notify, Allow: h.Allow, SkipUnsent: true})
 }
 
 // follow sends the job's results, and then the done event.

@@ -5,8 +5,8 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -30,17 +30,17 @@ func (b *localBackend) close() error { return b.closePool() }
 
 func (b *localBackend) cores(context.Context) int { return b.slots }
 
-func (b *localBackend) check(ctx context.Context, file *jobfile.File) error {
-	return file.CoverPlatforms(ctx, jobfile.ThisMachine)
+func (b *localBackend) check(ctx context.Context, file *draft.Draft) error {
+	return file.CoverPlatforms(ctx, draft.ThisMachine)
 }
 
-func (b *localBackend) submit(ctx context.Context, file *jobfile.File, _ func(notice.Notice)) (servedJob, error) {
+func (b *localBackend) submit(ctx context.Context, file *draft.Draft, _ func(notice.Notice)) (servedJob, error) {
 	if err := b.check(ctx, file); err != nil {
 		return nil, err
 	}
 	var build *manifest.Build
 	var p *plan.Plan
-	if err := jobfile.Interruptibly(ctx, func() (err error) {
+	if err := draft.Interruptibly(ctx, func() (err error) {
 		if build, p, err = local.Build(file.Spec); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
@@ -30,9 +30,9 @@ type Backend interface {
 	// cores returns the cores that are offered now.
 	cores(context.Context) int
 	// check completes the checks and packages of a prepared file.
-	check(context.Context, *jobfile.File) error
+	check(context.Context, *draft.Draft) error
 	// submit leaves no job behind if it fails, unless the error is a *gridclient.MayRunError.
-	submit(ctx context.Context, file *jobfile.File, notify func(notice.Notice)) (servedJob, error)
+	submit(ctx context.Context, file *draft.Draft, notify func(notice.Notice)) (servedJob, error)
 	attach(ctx context.Context, name string) (servedJob, error)
 	close() error
 }

@@ -1,4 +1,4 @@
-package jobfile
+package draft
 
 import (
 	"fmt"
@@ -24,10 +24,9 @@ const (
 	MentionedNote = "not sent, which matters if the units read them: "
 )
 
-// Missing returns what the units will lack of the job's folder and of this process's variables. The files that units may only write
-// are left to the review.
-func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error) {
-	s, m := f.Spec, &f.Spec.Job
+// findUnsent returns what the units will lack of the job's folder and of this process's variables, and sets Review.
+func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
+	s, m := d.Spec, &d.Spec.Job
 	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
 	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
 	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
@@ -35,11 +34,11 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 			j.Ignored = append(j.Ignored, output)
 		}
 	}
-	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(f.path), s.Stdin)}
+	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
 	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
 	review.StdinBlocks = s.StdinBlocks()
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	j.Variables = unsent.Environment{}
 	for _, v := range m.Env {
@@ -51,7 +50,7 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 	for _, name := range s.Scripts {
 		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if strings.HasSuffix(name, "/bin/activate") { // It names its own folder, which units do not need.
 			continue
@@ -66,14 +65,8 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 		}
 	}
 	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
-	for _, found := range unsent.Find(j, unsent.CurrentEnvironment()) {
-		if found.MayBeOutput == "" {
-			certain = append(certain, found)
-		} else {
-			review.Mentioned = append(review.Mentioned, found)
-		}
-	}
-	return certain, review, nil
+	d.Review = review
+	return unsent.Find(j, unsent.CurrentEnvironment()), nil
 }
 
 func readHead(path string) (string, error) {

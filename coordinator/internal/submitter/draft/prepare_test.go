@@ -1,4 +1,4 @@
-package jobfile
+package draft
 
 import (
 	"os"
@@ -9,6 +9,15 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
+
+func prepared(t *testing.T, source Source) *Draft {
+	t.Helper()
+	d, err := Prepare(t.Context(), source, Options{Purpose: Save, Notify: notice.AsText(nil)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
 
 // cLike imports fd_renumber, as freopen does, and has its stack pointer (32) above its data (16).
 const cLike = "\x00asm\x01\x00\x00\x00" +
@@ -22,13 +31,11 @@ const cLike = "\x00asm\x01\x00\x00\x00" +
 func TestRisksOfCPrograms(t *testing.T) {
 	t.Chdir(t.TempDir())
 	os.WriteFile("p.wasm", []byte(cLike), 0o600)
-	f, err := Read(strings.NewReader("{name: c, program: p.wasm, units: 1}"), Stdin)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var messages string
-	if err := f.Prepare(t.Context(), false, func(n notice.Notice) { messages += n.Text }); err != nil || !strings.Contains(messages, "--stack-first") {
-		t.Errorf("got %q, %v", messages, err)
+	source := Source{Path: Stdin, Stdin: strings.NewReader("{name: c, program: p.wasm, units: 1}")}
+	f, err := Prepare(t.Context(), source, Options{Purpose: Check, Notify: func(n notice.Notice) { messages += n.Text }})
+	if err != nil || !strings.Contains(messages, "--stack-first") {
+		t.Fatalf("got %q, %v", messages, err)
 	}
 	build, err := f.Spec.Build(jobs.KeyID{1}, time.Now())
 	if err != nil {

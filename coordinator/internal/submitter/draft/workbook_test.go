@@ -1,4 +1,4 @@
-package jobfile_test
+package draft_test
 
 import (
 	"os"
@@ -7,7 +7,8 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/jobs/notice"
 )
 
 func TestTableMayBeAWorkbook(t *testing.T) {
@@ -22,7 +23,7 @@ func TestTableMayBeAWorkbook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if f, err := jobfile.Read(nil, job); err != nil || f.Spec.Job.Units != 2 {
+	if f, err := draft.Prepare(t.Context(), draft.Source{Path: job}, draft.Options{Notify: notice.AsText(nil)}); err != nil || f.Spec.Job.Units != 2 {
 		t.Errorf("got %+v, %v", f, err)
 	}
 }

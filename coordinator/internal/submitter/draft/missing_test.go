@@ -1,4 +1,4 @@
-package jobfile
+package draft
 
 import (
 	"os"
@@ -13,16 +13,9 @@ import (
 
 func noteFor(t *testing.T, path string) string {
 	t.Helper()
-	f, err := Read(nil, path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	missing, review, err := f.Missing()
-	if err != nil {
-		t.Fatal(err)
-	}
+	missing, mayBeOutputs := prepared(t, Source{Path: path}).Missing()
 	certain, _ := DescribeMissing(missing)
-	mentioned, _ := DescribeMissing(review.Mentioned)
+	mentioned, _ := DescribeMissing(mayBeOutputs)
 	return strings.TrimSpace(strings.TrimSuffix(certain+" | "+mentioned, "| "))
 }
 

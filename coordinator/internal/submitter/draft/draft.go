@@ -1,0 +1,70 @@
+package draft
+
+import (
+	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+)
+
+// Draft is a job that is ready to be built.
+type Draft struct {
+	Spec    *manifest.Spec
+	Support map[string]executor.Support // by WebAssembly program
+	// Entries has the files, folders and variables that are sent, each kind sorted by path, and then those that are not sent.
+	Entries []Entry
+	// Review compares the units' results with the job's folder. It is nil with Options.SkipUnsent.
+	Review *unsent.Review
+
+	name     string // of the job.yaml in problems
+	line     *Line  // nil for a job.yaml
+	packages environment.Options
+	software softwareChoice
+	// hasCredentials has the shell scripts that seem to contain a password.
+	hasCredentials map[string]bool
+}
+
+// Entry is one thing that a run at home has.
+type Entry struct {
+	// Path has slashes. It is the name of a variable, and may be a glob or a phrase if the entry is not sent; see unsent.Missing.
+	Path   string
+	Kind   unsent.Kind // File, Folder or Variable if the entry is sent. Of a folder, only the name is sent.
+	Reason string      // a phrase such as "matches data/*.csv"
+	Sent   bool
+
+	// The fields below describe an entry that is sent.
+
+	Origin       Origin
+	MayBePrivate bool // for another reason than its name
+	Bytes        int64
+
+	// MayBeOutput is that of unsent.Missing.
+	MayBeOutput string
+}
+
+// Origin is the user's share in the decision to send an entry. A higher one overrules a lower.
+type Origin uint8
+
+// The origins.
+const (
+	Added   Origin = iota // by gridctl alone, as an imported module is
+	Matched               // by a folder, glob or list of values that the user has written
+	Named                 // the user has written this very path
+)
+
+// GroupName returns the group of a confidential job, or "".
+func (d *Draft) GroupName() string { return d.Spec.Job.Group.NameOrEmpty() }
+
+// Missing returns the entries that are not sent. The units are certain to lack the first ones, and may only write the others.
+func (d *Draft) Missing() (certain, mayBeOutputs []unsent.Missing) {
+	for _, e := range d.Entries {
+		switch m := (unsent.Missing{Kind: e.Kind, Name: e.Path, Reason: e.Reason, MayBeOutput: e.MayBeOutput}); {
+		case e.Sent:
+		case e.MayBeOutput == "":
+			certain = append(certain, m)
+		default:
+			mayBeOutputs = append(mayBeOutputs, m)
+		}
+	}
+	return certain, mayBeOutputs
+}

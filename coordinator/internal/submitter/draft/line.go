@@ -1,0 +1,101 @@
+package draft
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs/calls"
+	"idlegrid/jobs/manifest"
+)
+
+// LineName is the file name in the problems of a Line.
+const LineName = "the command"
+
+// Line is a one-line job in the current folder.
+type Line struct {
+	// Definition is the job as it was typed. Prepare adds the functions and packages that it finds.
+	Definition manifest.Definition
+	// Causes has the files and folders that the line sends, by path.
+	Causes map[string]Cause
+	// Arguments has those of them that the command or its values name, without those of --input.
+	Arguments map[string]bool
+	// Excluded has the patterns of options such as --exclude.
+	Excluded []string
+	// ValueFiles has the sizes of the files whose lines are the values, by path.
+	ValueFiles map[string]int64
+	// PipedFile holds the standard input of --pipe. It is optional.
+	PipedFile string
+	// Functions is that of manifest.Options.
+	Functions map[string]string
+	// SuggestsPython is set if a word of the command may run Python without a call that shows it, as pytest does.
+	SuggestsPython bool
+
+	// PackagesDir is a name in the current folder, for the copies of the user's packages. It may exist only with ReplacePackages.
+	PackagesDir     string
+	ReplacePackages bool
+}
+
+// Cause is the part of a line that sends a file or folder.
+type Cause struct {
+	Reason string
+	Origin Origin
+}
+
+// keepFunctions copies the functions that the job's scripts call into its definition.
+func (l *Line) keepFunctions(spec *manifest.Spec) {
+	for _, v := range spec.Job.Env {
+		if strings.HasPrefix(v.Name, calls.FunctionPrefix) {
+			l.Definition.Env = SetVariable(l.Definition.Env, v)
+		}
+	}
+}
+
+// explain replaces the reason of a listed file by that from the command line. entry is the one in inputs that sends the file.
+func (l *Line) explain(e *Entry, entry string) {
+	if cause, isKnown := l.Causes[e.Path]; isKnown && (cause.Origin != Added || entry == e.Path) {
+		e.Reason, e.Origin = cause.Reason, cause.Origin
+	} else if e.Path == l.PipedFile {
+		e.Path = "standard input"
+	}
+}
+
+// valueFileEntries returns the files of values that are not among some entries.
+func (l *Line) valueFileEntries(files []Entry) (others []Entry) {
+	for name, size := range l.ValueFiles {
+		if !slices.ContainsFunc(files, func(e Entry) bool { return e.Path == name }) {
+			others = append(others, Entry{Path: name, Kind: unsent.File, Reason: "its lines are the units' values", Sent: true, Origin: Named, Bytes: size})
+		}
+	}
+	return others
+}
+
+// exclusionWarning returns a warning if the command excludes files that are sent all the same, or "". A folder is always sent whole,
+// because each program has its own rules for patterns, and a file that is wrongly left out would change the result.
+func (l *Line) exclusionWarning(files []sent.File) string {
+	var found []string
+	for _, f := range files {
+		if !f.Named && slices.ContainsFunc(l.Excluded, func(pattern string) bool {
+			return doublestar.MatchUnvalidated(path.Join("**", pattern, "**"), f.Path)
+		}) {
+			found = append(found, f.Path)
+		}
+	}
+	if len(found) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the job includes %s, which the command excludes: folders and globs are sent whole, so name only the files that it needs", sent.List(found))
+}
+
+// isArgument reports whether the command names a file or one of its folders.
+func (l *Line) isArgument(name string) bool {
+	for !l.Arguments[name] && name != path.Dir(name) {
+		name = path.Dir(name)
+	}
+	return l.Arguments[name]
+}

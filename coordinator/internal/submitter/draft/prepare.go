@@ -1,0 +1,206 @@
+package draft
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
+	"idlegrid/agent/stage"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/workbook"
+	"idlegrid/jobs"
+	"idlegrid/jobs/folders"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
+	"idlegrid/jobs/tools"
+)
+
+// Stdin is the path that stands for standard input.
+const Stdin = "-"
+
+// stdinName is the file name in the problems of a job that comes from standard input.
+const stdinName = "<stdin>"
+
+// Source is a job as its user has written it: a Line, or else the job.yaml at Path.
+type Source struct {
+	Line  *Line
+	Path  string
+	Stdin io.Reader // for the path Stdin; optional
+}
+
+// Purpose is the caller's use of a draft.
+type Purpose int
+
+// The purposes.
+const (
+	Submit  Purpose = iota
+	RunHere         // on this machine
+	Check           // The packages are solved, but not downloaded.
+	Save            // Only the entries and the Line's definition are needed.
+)
+
+// Options configure Prepare. Only Notify is required.
+type Options struct {
+	Purpose Purpose
+	Notify  func(notice.Notice)
+	// Allow lists the folders into which links in the job's folder may lead.
+	Allow []string
+	// Env has further variables of a job.yaml; see ParseEnv.
+	Env []string
+	// CountPrograms asks how many PCs of a group, or of the grid, have some programs. Without it, the user's software is not examined.
+	CountPrograms func(group string, programs []string) (map[string]tools.Count, error)
+	// SkipUnsent leaves out the entries that are not sent, for a caller whose job.yaml only wraps the user's code.
+	SkipUnsent bool
+	// OnEntries receives the draft when its entries are complete, before the slow work on its packages.
+	OnEntries func(*Draft)
+}
+
+func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == RunHere }
+
+// Prepare checks a job and decides what goes with it, without reading its input files. Mistakes in the job are manifest.Problems.
+func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
+	d := &Draft{Support: map[string]executor.Support{}, line: source.Line}
+	if err := Interruptibly(ctx, func() error { return d.load(source, &o) }); err != nil {
+		return nil, err
+	}
+	if d.line != nil {
+		if err := d.addSoftware(ctx, &o); err != nil {
+			return nil, err
+		}
+	}
+	if err := Interruptibly(ctx, func() error { return d.listEntries(!o.SkipUnsent) }); err != nil {
+		return nil, err
+	}
+	if o.OnEntries != nil {
+		o.OnEntries(d)
+	}
+	if o.Purpose == Save {
+		return d, nil
+	}
+	d.reportNotes(o.Notify)
+	d.applyDefaults()
+	if err := d.resolvePackages(ctx, &o); err != nil {
+		return nil, err
+	}
+	if err := d.reviewSoftware(ctx, &o); err != nil || o.Purpose != RunHere {
+		return d, err
+	}
+	return d, d.CoverPlatforms(ctx, ThisMachine)
+}
+
+// load sets Spec and Support.
+func (d *Draft) load(source Source, o *Options) error {
+	env, err := ParseEnv(o.Env)
+	if err != nil {
+		return err
+	}
+	deliveries := results.UserWritten().Deliveries(filepath.Dir(source.Path))
+	options := manifest.Options{
+		ReadWorkbook: workbook.Read, Allow: o.Allow, GridLimits: true,
+		Check: func(name string, wasm []byte) (err error) {
+			d.Support[name], err = executor.Inspect(wasm)
+			return err
+		},
+		DeliveryOf: func(folder string) folders.Delivery { return deliveries.Of(folder).Effect },
+	}
+	switch {
+	case d.line != nil:
+		d.name, options.Functions = LineName, d.line.Functions
+		d.Spec, err = options.Define(&d.line.Definition, d.name, ".")
+	case source.Path == Stdin && source.Stdin != nil:
+		d.name = stdinName
+		d.Spec, err = options.Read(source.Stdin, d.name, ".")
+	default:
+		d.name, d.packages.LockFile = source.Path, strings.TrimSuffix(source.Path, filepath.Ext(source.Path))+".lock"
+		d.Spec, err = options.Load(source.Path)
+	}
+	if err != nil {
+		return err
+	}
+	if d.line != nil {
+		d.line.keepFunctions(d.Spec)
+	}
+	for _, v := range env {
+		d.Spec.Job.Env = SetVariable(d.Spec.Job.Env, v)
+	}
+	return d.checkLimits()
+}
+
+// checkLimits finds the problems that package manifest cannot know.
+func (d *Draft) checkLimits() error {
+	m, problems := &d.Spec.Job, manifest.Problems(nil)
+	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
+		problems = append(problems, manifest.Problem{File: d.name, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})
+	}
+	if least := d.Support[d.Spec.Program].Memory; least > m.Memory {
+		problems = append(problems, manifest.Problem{
+			File: d.name, Field: "memory", Message: fmt.Sprintf("is %s, and the program begins with %s", program.Bytes(m.Memory), program.Bytes(least)),
+			Hint: "let units have more, or link the program with less",
+		})
+	}
+	if len(problems) > 0 {
+		return problems
+	}
+	return nil
+}
+
+func (d *Draft) reportNotes(notify func(notice.Notice)) {
+	for _, folder := range d.Spec.Results {
+		notify(notice.Infof("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
+	}
+	for _, line := range d.Spec.Info {
+		notify(notice.Infof("%s", line))
+	}
+	for _, note := range d.Spec.Notes {
+		notify(notice.Warningf("%s", note))
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Support)) {
+		if warning := d.Support[name].Warning; warning != "" {
+			notify(notice.Warningf("%s: %s", name, warning))
+		}
+	}
+}
+
+func (d *Draft) applyDefaults() {
+	m := &d.Spec.Job
+	if d.Support[d.Spec.Program].RedirectsStreams {
+		m.RequireRedirection()
+	}
+	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
+}
+
+// resolvePackages solves the job's packages, for this machine too if its combine step needs them.
+func (d *Draft) resolvePackages(ctx context.Context, o *Options) error {
+	m := &d.Spec.Job
+	d.packages.Download, d.packages.Notify = o.downloads(), o.Notify
+	if err := d.Spec.ResolvePackages(ctx, d.packages); err != nil || m.Combine == nil || !m.Combine.Native {
+		return err
+	}
+	if err := d.CoverPlatforms(ctx, ThisMachine); err != nil {
+		return err
+	}
+	if err := stage.CheckPlatform(m); err != nil {
+		o.Notify(notice.Warningf("the combine step cannot run here: %v", err))
+	}
+	return nil
+}
+
+// Interruptibly runs a step that reads files, and returns early when ctx ends. Reading a pipe or a large file cannot be stopped,
+// so after an error the step may still be running, and the caller must not use what it writes.
+func Interruptibly(ctx context.Context, read func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,149 @@
+package draft
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/coordinator/internal/submitter/software"
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
+	"idlegrid/jobs/tools"
+)
+
+// softwareChoice describes the packages that a line gets without a flag.
+type softwareChoice struct {
+	projectFile string   // from which the job takes its packages, or ""
+	programs    []string // that may need the user's software
+	// before is the job without the packages that package software has chosen. It is nil if that had nothing to decide.
+	before *manifest.Spec
+	wheels map[string]pythonenv.Wheel // the copies of the user's packages, by path
+}
+
+// addSoftware gives a line the user's software, unless its flags list packages.
+func (d *Draft) addSoftware(ctx context.Context, o *Options) error {
+	if d.line.listsPackages() {
+		return nil
+	}
+	if d.findProjectPackages(o.Notify); d.software.projectFile != "" {
+		if err := d.usePackages(manifest.PackageList{Environment: d.software.projectFile}); err != nil {
+			return err
+		}
+	}
+	if o.CountPrograms == nil || !slices.ContainsFunc(d.software.programs, software.Concerns) {
+		return nil
+	}
+	err := d.Spec.ResolvePackages(ctx, environment.Options{Notify: software.OnlyProgress(o.Notify)})
+	if err != nil && o.Purpose == Save && ctx.Err() == nil { // Such a job is saved, so that the user can correct it.
+		o.Notify(notice.Warningf("the saved job may lack packages: %v", err))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	options := d.softwareOptions(o.Notify, o.CountPrograms)
+	options.WillRun = o.downloads()
+	choice, err := software.Choose(ctx, d.Spec, options)
+	if err != nil {
+		return err
+	}
+	if err := d.useChoice(choice); err != nil {
+		return err
+	}
+	if o.Purpose == Save && len(choice.Python.Wheels) > 0 {
+		o.Notify(notice.Warningf("the saved job runs the copies of your packages in %s, so save it again after you change one", d.line.PackagesDir))
+	}
+	return nil
+}
+
+func (l *Line) listsPackages() bool {
+	return len(l.Definition.Packages.Specs) > 0 || l.Definition.Packages.Environment != ""
+}
+
+// useChoice adds packages to a line, and writes their files.
+func (d *Draft) useChoice(choice software.Choice) error {
+	dir, list := d.line.PackagesDir, d.line.Definition.Packages
+	if _, err := os.Lstat(dir); err == nil && choice.Python.HasFiles() && !d.line.ReplacePackages {
+		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", dir), "--replace overwrites it")
+	}
+	if err := choice.Python.Write(dir); err != nil {
+		return err
+	}
+	d.software.before, d.software.wheels = d.Spec, map[string]pythonenv.Wheel{}
+	for _, wheel := range choice.Python.Wheels {
+		d.software.wheels[path.Join(dir, wheel.Name)] = wheel
+	}
+	if list.Specs, list.Wheels = choice.Packages, slices.Sorted(maps.Keys(d.software.wheels)); len(choice.Python.Pins) > 0 {
+		list.Environment = path.Join(dir, pythonenv.RequirementsFile)
+	}
+	return d.usePackages(list)
+}
+
+func (d *Draft) usePackages(list manifest.PackageList) error {
+	d.line.Definition.Packages = list
+	spec, err := d.Spec.WithPackages(list, d.name)
+	if err == nil {
+		d.Spec = spec
+	}
+	return err
+}
+
+// contentsOf lists the files of a copied package. They stand for its wheel, because the user has not chosen them.
+func contentsOf(wheel pythonenv.Wheel) (entries []Entry) {
+	for name, size := range wheel.Files {
+		entries = append(entries, Entry{
+			Path: wheel.Name + "/" + name, Kind: unsent.File, Reason: "in your installed package " + wheel.Project, Sent: true, Bytes: size,
+			MayBePrivate: wheel.Editable && !slices.Contains([]string{".py", ".pyi", ".typed"}, path.Ext(name)),
+		})
+	}
+	return entries
+}
+
+// isInWheel reports whether a path comes from contentsOf.
+func (c *softwareChoice) isInWheel(name string) bool {
+	for _, wheel := range c.wheels {
+		if strings.HasPrefix(name, wheel.Name+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *Draft) softwareOptions(notify func(notice.Notice), count func(string, []string) (map[string]tools.Count, error)) software.Options {
+	o := software.Options{Notify: notify}
+	if count != nil {
+		o.Count = func(programs []string) (map[string]tools.Count, error) { return count(d.GroupName(), programs) }
+	}
+	if d.line != nil {
+		o.IsOneLine, o.Arguments, o.ProjectFile = true, d.line.Arguments, d.software.projectFile
+	}
+	return o
+}
+
+// reviewSoftware names a job's versions and the packages that it should list, unless addSoftware has done so. Only a submission asks
+// the grid.
+func (d *Draft) reviewSoftware(ctx context.Context, o *Options) error {
+	if o.CountPrograms == nil || d.software.before != nil {
+		return nil
+	}
+	options := d.softwareOptions(o.Notify, o.CountPrograms)
+	if o.Purpose != Submit {
+		options.Count = nil
+	}
+	return software.Review(ctx, d.Spec, options)
+}
+
+// SoftwareRemedy returns the packages to add to a job whose units have missed a program or some R packages, or "".
+func (d *Draft) SoftwareRemedy(ctx context.Context, rPackages []string) string {
+	spec := d.Spec
+	if d.software.before != nil { // -p replaces the chosen packages, so it must repeat them.
+		spec = d.software.before
+	}
+	return software.Remedy(ctx, spec, rPackages, d.softwareOptions(d.packages.Notify, nil))
+}

@@ -1,0 +1,122 @@
+package results
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"time"
+
+	"idlegrid/jobs/folders"
+)
+
+// Delivery is the effect that Collect has had on one of the user's folders, and its time.
+type Delivery struct {
+	Effect folders.Delivery
+	Time   time.Time
+}
+
+// Deliveries looks up the folders that Collect has created or filled. Each target of Collect has one entry in Written, so a folder may be
+// in the entry of any of its parents. It is not safe for concurrent use.
+type Deliveries struct {
+	written Written
+	dir     string
+	entries map[string]map[string]Delivery // by target, and by the path below it
+}
+
+// Deliveries returns the deliveries to the folders below dir.
+func (w Written) Deliveries(dir string) *Deliveries {
+	return &Deliveries{written: w, dir: Resolved(dir), entries: map[string]map[string]Delivery{}}
+}
+
+// Resolved returns the name under which a folder is recorded: its absolute path without links, as far as that can be found.
+func Resolved(dir string) string {
+	if absolute, err := filepath.Abs(dir); err == nil { // Without a current folder, no job can be read.
+		dir = absolute
+	}
+	if withoutLinks, err := filepath.EvalSymlinks(dir); err == nil { // Some Windows drives do not support it.
+		return withoutLinks
+	}
+	return dir
+}
+
+// Of returns the last delivery to a folder, whose relative path has slashes. It is zero if there was none.
+func (d *Deliveries) Of(folder string) (last Delivery) {
+	for target, below := filepath.Join(d.dir, filepath.FromSlash(folder)), "."; ; {
+		if _, isRead := d.entries[target]; !isRead {
+			d.entries[target] = d.written.deliveredTo(target)
+		}
+		if found := d.entries[target][below]; found.Time.After(last.Time) {
+			last = found
+		}
+		if filepath.Dir(target) == target {
+			return last
+		}
+		target, below = filepath.Dir(target), path.Join(filepath.Base(target), below)
+	}
+}
+
+func (w Written) deliveredTo(target string) map[string]Delivery {
+	found := map[string]Delivery{}
+	intact := w.read(entryName("folders", target), func(line string) error {
+		var name string
+		var effect, nanoseconds int64
+		_, err := fmt.Sscanf(line, "%d %d %q", &effect, &nanoseconds, &name)
+		found[name] = Delivery{folders.Delivery(effect), time.Unix(0, nanoseconds)}
+		return err
+	})
+	if !intact {
+		clear(found)
+	}
+	return found
+}
+
+// recordDeliveries adds the effects on a target's folders to its entry, and drops the folders that no longer exist.
+func (w Written) recordDeliveries(t *target) error {
+	maps.DeleteFunc(t.effects, func(_ string, effect folders.Delivery) bool { return effect == folders.Untouched })
+	if w.Dir == "" || len(t.effects) == 0 {
+		return nil
+	}
+	dir := Resolved(t.dir)
+	all, now := w.deliveredTo(dir), time.Now()
+	for name, effect := range t.effects {
+		if effect == folders.Created || all[name].Effect != folders.Created { // Removing stale files may have emptied a created folder.
+			all[name] = Delivery{effect, now}
+		}
+	}
+	err := w.write(entryName("folders", dir), func(yield func(string) bool) {
+		for name, d := range all {
+			if _, err := t.root.Lstat(name); err == nil && !yield(fmt.Sprintf("%d %d %q", d.Effect, d.Time.UnixNano(), name)) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("record the folders that gridctl created in %s: %w", t.dir, err)
+	}
+	return nil
+}
+
+// effectOn returns the effect of writing into a folder now.
+func effectOn(dir string) folders.Delivery {
+	if _, err := os.Stat(dir); err != nil {
+		return folders.Created
+	} else if folders.IsEmpty(os.DirFS(dir), ".") {
+		return folders.Filled
+	}
+	return folders.Untouched
+}
+
+// makeFolder creates a folder with its parents, and remembers the effect on each.
+func (t *target) makeFolder(name string) error {
+	for dir := name; ; dir = path.Dir(dir) {
+		if _, isKnown := t.effects[dir]; isKnown { // That is always so for the target itself.
+			break
+		}
+		if t.effects[dir] = effectOn(filepath.Join(t.dir, filepath.FromSlash(dir))); t.effects[dir] != folders.Created {
+			break
+		}
+	}
+	return t.root.MkdirAll(name, folderPerm)
+}
