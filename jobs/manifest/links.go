@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -60,6 +59,7 @@ func resolveAllowed(dirs []string) (allowed []allowedFolder, err error) {
 type linkRoot struct {
 	job     *os.Root
 	folders func() ([]allowedFolder, error) // the job's folder first
+	top     func() ([]fs.DirEntry, error)   // the entries of the job's folder, which several steps search
 	last    atomic.Pointer[openedFolder]    // the parent of the last path; nil at first
 }
 
@@ -75,10 +75,14 @@ func openLinkRoot(dir string, allowed []allowedFolder) (*linkRoot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &linkRoot{job: job, folders: sync.OnceValues(func() ([]allowedFolder, error) {
-		own, err := resolveFolder(dir)
-		return append([]allowedFolder{own}, allowed...), err
-	})}, nil
+	return &linkRoot{
+		job: job,
+		folders: sync.OnceValues(func() ([]allowedFolder, error) {
+			own, err := resolveFolder(dir)
+			return append([]allowedFolder{own}, allowed...), err
+		}),
+		top: sync.OnceValues(func() ([]fs.DirEntry, error) { return listRoot(job) }),
+	}, nil
 }
 
 func (r *linkRoot) Close() error { return errors.Join(r.last.Swap(nil).close(), r.job.Close()) }
@@ -108,39 +112,6 @@ func openSubfolder(root *os.Root, name string) (*os.Root, error) { return root.O
 func (r *linkRoot) Open(name string) (*os.File, error) { return inRoot(r, name, (*os.Root).Open) }
 
 func (r *linkRoot) Stat(name string) (fs.FileInfo, error) { return inRoot(r, name, (*os.Root).Stat) }
-
-func (r *linkRoot) FS() fs.FS { return linkFS{r} }
-
-type linkFS struct{ *linkRoot }
-
-func (f linkFS) Open(name string) (fs.File, error) {
-	return inRoot(f.linkRoot, name, func(root *os.Root, name string) (fs.File, error) {
-		file, err := root.FS().Open(name)
-		if err != nil {
-			return nil, err
-		}
-		return reopenFolder(file, filepath.Join(root.Name(), name)), nil
-	})
-}
-
-// reopenFolder opens a folder again by its path, because listing one that an os.Root has opened examines each of its files. It returns
-// any other file as it is, and also a folder to which the path no longer leads.
-func reopenFolder(file fs.File, path string) fs.File {
-	opened, err := file.Stat()
-	if err != nil || !opened.IsDir() || runtime.GOOS == "windows" { // A listing there has the files' attributes anyway.
-		return file
-	}
-	again, err := os.Open(path + "/.")
-	if err != nil {
-		return file
-	}
-	if info, err := again.Stat(); err != nil || !os.SameFile(opened, info) {
-		_ = again.Close() // It was not even read.
-		return file
-	}
-	_ = file.Close() // The same.
-	return again
-}
 
 // inRoot applies an operation to a path in the folder to which its links lead. The operation always goes through an os.Root, so a
 // link that changes meanwhile cannot lead anywhere else.

@@ -60,6 +60,15 @@ func TestOneCommandGivesFiguresAndATable(t *testing.T) {
 	if got := g.read("project", "worst.csv"); got != want || strings.Count(got, "\n") != 1+3*len(files) {
 		t.Errorf("the table:\n%s\nexpected:\n%s", got, want)
 	}
+
+	// The direct runs have left charts in figures.
+	g.put(g.path("direct", "worst.yaml"), "name: worst\ncommand: python summary.py ${file}\nenvironment: requirements.txt\nunits: {files: data/A*.csv}\n")
+	for _, flags := range []string{"--wait", "--wait --replace --collect ."} {
+		out := g.runIn(g.path("direct"), "gridctl", append([]string{"submit", "worst.yaml"}, strings.Fields(flags)...)...)
+		if out.code != 0 || g.read("direct", "worst-results", "units", "000000", "out", "figures", "ATL.svg") != g.read("project", "figures", "ATL.svg") {
+			t.Errorf("submit %s after a direct run: exit code %d\n%s", flags, out.code, out.stderr)
+		}
+	}
 }
 
 func TestProjectIsSubmittedAgain(t *testing.T) {

@@ -47,11 +47,13 @@ func TestScriptGetsThePackagesOfItsVenv(t *testing.T) {
 	inVenv("python -m pip install --no-index --no-build-isolation ../source; rm .venv/lib/*/site-packages/office*/direct_url.json")
 	direct := inVenv("python fit.py 4; python fit.py 5").stdout
 
-	const line = " python fit.py {} ::: 4 5"
+	const token = " --input office_rates-1.0-py3-none-any.whl/rates/token.txt"
+	const line = token + " python fit.py {} ::: 4 5"
 	for _, c := range []struct{ script, stdout, messages string }{
-		{"gridctl parallel --reuse" + line, direct, ", scipy 1.¦your copy of office-rates¦office_rates-1.0-py3-none-any.whl/ (2 files)¦may be private"},
+		{"gridctl parallel python fit.py ::: 4 || echo $?", "1\n", "nothing was sent¦pass" + token},
+		{"gridctl parallel --reuse" + line, direct, ", scipy 1.¦your copy of office-rates¦office_rates-1.0-py3-none-any.whl/ (2 files)"},
 		{"gridctl parallel --reuse" + line + "; LC_ALL=C ls -A", direct + ".venv\nfit.py\noptional.py\n", "reus"},
-		{"gridctl parallel ::: 'python -m optional' 'python -m fit 4' 'python3 -m fit 5 | cat'", direct, "your copy of office-rates"},
+		{"gridctl parallel" + token + " ::: 'python -m optional' 'python -m fit 4' 'python3 -m fit 5 | cat'", direct, "your copy of office-rates"},
 		{"gridctl parallel --save fit.yaml" + line + "; deactivate; gridctl submit fit.yaml --wait >&2; cat *-results/units/*/stdout", direct, "fit-packages/¦save it again"},
 		{
 			`XDG_CACHE_HOME=$PWD/.empty PATH=$VIRTUAL_ENV/bin "$(type -P gridctl)" parallel python3 optional.py ::: 1`, "without rates\n",

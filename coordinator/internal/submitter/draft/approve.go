@@ -77,30 +77,20 @@ func privateAdded(contents sent.Job) (files []sent.File) {
 
 // howToName returns the change with which the user names some files.
 func (d *Draft) howToName(files []sent.File) string {
-	var names, changes []string
-	inPackage := false
-	for _, f := range files {
-		switch {
-		case d.software.isInWheel(f.Path):
-			inPackage = true
-		case d.line != nil:
+	var names []string
+	for _, f := range files[:min(len(files), maxSuggested)] {
+		if d.line != nil {
 			names = append(names, "--input "+program.QuoteArgument(f.Path))
-		default:
+		} else {
 			names = append(names, strconv.Quote(f.Path))
 		}
 	}
-	switch shown := names[:min(len(names), maxSuggested)]; {
-	case len(names) == 0:
-	case d.line != nil:
-		changes = append(changes, "pass "+strings.Join(shown, " "))
-	default:
-		changes = append(changes, "add "+strings.Join(shown, ", ")+" to inputs")
+	change := "add " + strings.Join(names, ", ") + " to inputs"
+	if d.line != nil {
+		change = "pass " + strings.Join(names, " ")
 	}
-	if more := len(names) - maxSuggested; more > 0 {
-		changes = append(changes, fmt.Sprintf("likewise for %d more, or for a folder or glob that has them", more))
+	if more := len(files) - len(names); more > 0 {
+		change += fmt.Sprintf(", and likewise %d more, or the folder that has them", more)
 	}
-	if inPackage {
-		changes = append(changes, "for the files of your packages, submit the job that --save writes")
-	}
-	return strings.Join(changes, ", and ")
+	return change
 }

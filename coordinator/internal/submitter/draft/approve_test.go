@@ -102,7 +102,16 @@ func TestDataOfAnEditablePackageNeedsConsent(t *testing.T) {
 	if w := contents.Warning(); len(contents.Files) != 4 || !strings.Contains(w, "1 file that") || !strings.Contains(w, "draft.whl/a/patients.csv") {
 		t.Errorf("%+v", contents)
 	}
-	if got := verdict(d); !strings.HasSuffix(got, "submit the job that --save writes") {
-		t.Error(got)
+	for input, want := range map[string]string{
+		"built.whl": "if all machines of the grid may read them, pass --input draft.whl/a/patients.csv",
+		"draft.whl": "warned", "draft.whl/a/patients.csv": "sent",
+	} {
+		line.PackageInputs = []string{input}
+		if err := d.listEntries(false); err != nil || verdict(d) != want || !IsInPackage(input) {
+			t.Errorf("--input %s: %s, %v", input, verdict(d), err)
+		}
+	}
+	if line.PackageInputs = []string{"draft.whl/a/pat"}; jobs.KindOf(d.listEntries(false)) != jobs.Invalid {
+		t.Error("an --input that names nothing is accepted")
 	}
 }

@@ -23,7 +23,12 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 // listEntries sets Entries and, with the unsent ones, Review.
 func (d *Draft) listEntries(withUnsent bool) error {
 	d.findCredentials()
-	if d.Entries = d.sentEntries(nil); !withUnsent {
+	if d.Entries = d.sentEntries(nil); d.line != nil {
+		if err := d.line.checkPackageInputs(d.Entries); err != nil {
+			return err
+		}
+	}
+	if !withUnsent {
 		return nil
 	}
 	missing, err := d.findUnsent()
@@ -80,7 +85,7 @@ func (d *Draft) fileEntries(build *manifest.Build) []Entry {
 	entries, folder := make([]Entry, 0, len(d.Spec.Inputs)+len(d.Spec.UnitInputs)), os.DirFS(d.Spec.Dir)
 	for source := range d.Spec.Sources(build) {
 		if wheel, isCopy := d.software.wheels[source.Path]; isCopy {
-			entries = append(entries, contentsOf(wheel)...)
+			entries = append(entries, d.line.contentsOf(wheel)...)
 			continue
 		}
 		reason, origin := causeOf(source)

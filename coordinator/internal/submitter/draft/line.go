@@ -2,6 +2,7 @@ package draft
 
 import (
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
@@ -31,6 +33,8 @@ type Line struct {
 	ValueFiles map[string]int64
 	// PipedFile holds the standard input of --pipe. It is optional.
 	PipedFile string
+	// PackageInputs has the values of --input that name a copied package, or a file or folder in one; see IsInPackage.
+	PackageInputs []string
 	// Functions is that of manifest.Options.
 	Functions map[string]string
 	// SuggestsPython is set if a word of the command may run Python without a call that shows it, as pytest does.
@@ -45,6 +49,35 @@ type Line struct {
 type Cause struct {
 	Reason string
 	Origin Origin
+}
+
+// IsInPackage reports whether a path is spelled as the entries of a copied package are, which start with the name of its wheel, and
+// names no file of the current folder.
+func IsInPackage(name string) bool {
+	wheel, _, _ := strings.Cut(name, "/")
+	_, err := os.Lstat(wheel)
+	return path.Ext(wheel) == ".whl" && !strings.ContainsAny(wheel, "*?[") && err != nil
+}
+
+// originInPackage returns the origin of a file in a copied package.
+func (l *Line) originInPackage(name string) Origin {
+	if slices.Contains(l.PackageInputs, name) {
+		return Named
+	} else if slices.ContainsFunc(l.PackageInputs, func(input string) bool { return strings.HasPrefix(name, input+"/") }) {
+		return Matched
+	}
+	return Added
+}
+
+// checkPackageInputs refuses a value of --input that names none of some entries.
+func (l *Line) checkPackageInputs(entries []Entry) error {
+	for _, input := range l.PackageInputs {
+		if !slices.ContainsFunc(entries, func(e Entry) bool { return strings.HasPrefix(e.Path+"/", input+"/") }) {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--input %s: neither the current folder nor the job's packages have it", input),
+				"run the command without it, and with --dry-run, to see the files of the packages")
+		}
+	}
+	return nil
 }
 
 // keepFunctions copies the functions that the job's scripts call into its definition.

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
@@ -95,24 +94,15 @@ func (d *Draft) usePackages(list manifest.PackageList) error {
 }
 
 // contentsOf lists the files of a copied package. They stand for its wheel, because the user has not chosen them.
-func contentsOf(wheel pythonenv.Wheel) (entries []Entry) {
+func (l *Line) contentsOf(wheel pythonenv.Wheel) (entries []Entry) {
 	for name, size := range wheel.Files {
+		name = wheel.Name + "/" + name
 		entries = append(entries, Entry{
-			Path: wheel.Name + "/" + name, Kind: unsent.File, Reason: "in your installed package " + wheel.Project, Sent: true, Bytes: size,
+			Path: name, Origin: l.originInPackage(name), Kind: unsent.File, Reason: "in your installed package " + wheel.Project, Sent: true, Bytes: size,
 			MayBePrivate: wheel.Editable && !slices.Contains([]string{".py", ".pyi", ".typed"}, path.Ext(name)),
 		})
 	}
 	return entries
-}
-
-// isInWheel reports whether a path comes from contentsOf.
-func (c *softwareChoice) isInWheel(name string) bool {
-	for _, wheel := range c.wheels {
-		if strings.HasPrefix(name, wheel.Name+"/") {
-			return true
-		}
-	}
-	return false
 }
 
 func (d *Draft) softwareOptions(notify func(notice.Notice), count func(string, []string) (map[string]tools.Count, error)) software.Options {

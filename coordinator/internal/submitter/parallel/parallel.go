@@ -271,6 +271,13 @@ func (j *Job) define(c *command, o *Options) error {
 		j.isUntyped[w] = !slices.Contains(c.words, w)
 	}
 	words := slices.Concat(c.words, c.inFunctions)
+	o.Inputs = slices.DeleteFunc(slices.Clone(o.Inputs), func(input string) bool {
+		isInPackage := draft.IsInPackage(input)
+		if isInPackage {
+			j.PackageInputs = append(j.PackageInputs, path.Clean(input))
+		}
+		return isInPackage
+	})
 	inputs, folders, err := j.findFiles(words, o)
 	if err != nil {
 		return err

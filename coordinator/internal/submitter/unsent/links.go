@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
 
@@ -17,16 +18,32 @@ const maxLinks = 200
 
 // checkLinks calls checkLink for the sent files that are symbolic links.
 func (f *finder) checkLinks() {
-	links := 0
+	links := f.sentLinks()
+	for _, link := range links[:min(len(links), maxLinks)] {
+		f.checkLink(link)
+	}
+}
+
+// sentLinks examines each file of a small job, which may lie in a large folder, and lists the folders of a large one.
+func (f *finder) sentLinks() (links []string) {
+	if len(f.sent) <= maxLinks {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(f.sent)), func(name string) bool {
+			info, err := fs.Lstat(f.files.FS, name)
+			return err != nil || info.Mode().Type() != fs.ModeSymlink
+		})
+	}
 	for _, dir := range append(slices.Sorted(maps.Keys(f.folders)), ".") {
-		entries, _ := fs.ReadDir(f.files.FS, dir) // See project.
-		for _, e := range entries {
-			if _, isSent := f.sent[path.Join(dir, e.Name())]; isSent && e.Type() == fs.ModeSymlink && links < maxLinks {
-				links++
-				f.checkLink(path.Join(dir, e.Name()))
+		for _, e := range folders.List(f.files.FS, dir, 0) {
+			if e.Type() != fs.ModeSymlink {
+				continue
+			}
+			if _, isSent := f.sent[path.Join(dir, e.Name())]; isSent {
+				links = append(links, path.Join(dir, e.Name()))
 			}
 		}
 	}
+	slices.Sort(links)
+	return links
 }
 
 // checkLink adds the companion files beside the target of a link. Programs such as SQLite look for them there, but a unit gets

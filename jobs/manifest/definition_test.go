@@ -1,0 +1,50 @@
+package manifest
+
+import (
+	"bytes"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestDefinitionEqualsItsYAML(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"a.csv": {Data: []byte("h\n1\n2\n")}, "out/x": {}, "pkg/a.py": {}, "pkg/__pycache__/a.pyc": {}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, units := range []UnitDefinition{
+		{First: 1, Parameters: []Column{{Name: "arg", Values: []string{"", "null", "a: b", "\"\n"}}}},
+		{Table: [][]string{{"a", "b"}, {"1", "*"}}},
+		{Split: "a.csv", Header: "1", Records: 1},
+	} {
+		d := &Definition{
+			Name: "j", Command: []string{"cat"}, Env: []EnvVar{{Name: "A%%", Value: ""}}, Inputs: []string{"pkg"}, Folders: []string{AllFolders},
+			Packages: PackageList{Specs: []string{"numpy>=1,<3"}}, Cores: 2, Reuse: true, Retries: "0", MaxFailures: "unlimited", Units: units,
+		}
+		text, textErr := d.YAML()
+		read, readErr := Read(bytes.NewReader(text), "job.yaml", dir, nil)
+		defined, err := Options{}.Define(d, "the command", dir)
+		if textErr != nil || readErr != nil || err != nil {
+			t.Fatal(textErr, readErr, err)
+		}
+		if !reflect.DeepEqual([]any{defined.Job, defined.Table}, []any{read.Job, read.Table}) {
+			t.Errorf("got %+v, and from\n%s%+v", defined.Job, text, read.Job)
+		}
+		if got := strings.Join(append(defined.Inputs, defined.Job.Folders...), " "); got != "pkg/a.py out pkg" {
+			t.Errorf("the files and folders are %s", got)
+		}
+	}
+}
+
+func TestProblemsOfADefinitionHaveNoLine(t *testing.T) {
+	d := &Definition{Name: "j", Command: []string{"cat"}, Inputs: []string{"absent"}, Units: UnitDefinition{Table: [][]string{{"a"}, {"1"}}}}
+	if _, err := (Options{}).Define(d, "the command", t.TempDir()); err == nil || !strings.HasPrefix(err.Error(), `the command: inputs[0]: "absent" does not exist`) {
+		t.Error(err)
+	}
+	d.Command = []string{strings.Repeat("x", maxFile)}
+	if _, err := d.YAML(); err == nil {
+		t.Error("a job.yaml that cannot be read is written")
+	}
+}
