@@ -10,18 +10,24 @@
 // shell script every word counts. In other languages only strings and words with a slash do, because a variable such as data says
 // nothing about a folder. Comments never count.
 //
-// A mentioned folder brings all its visible subfolders, unless it appears only in the path of a file, as src does in src/main.py.
+// A mentioned folder brings all its visible subfolders, unless it appears only
+//
+//   - in the path of a file, as src does in src/main.py;
+//   - as a word of a longer string, or as text for a program that package calls knows, as in grep hr;
+//   - as a value without a slash, in a job that runs no script.
+//
 // Hidden folders and results folders bring only their mentioned subfolders. Environments, repositories and __pycache__ are left out.
 //
 // # Folders that the job creates
 //
-// Some scripts fail or skip their work if their output folder exists. A folder therefore stays absent in two cases:
+// Some scripts fail or skip their work if their output folder exists. A folder therefore stays absent in these cases:
 //
 //   - A statement with mkdir, makedirs or dir.create names it.
-//   - Such a statement may mean it, because it names a parent or computes its path, and the folder looks like the result of an earlier
-//     run. That is so if the folder has entries, and either gridctl has created it or the code does not contain its name.
+//   - The folder has entries, and such a statement may mean it, because it names a parent or computes its path. That does not apply
+//     if the code contains the folder's name, unless it assigns that name to a variable of the statement.
+//   - An earlier run of the same job has created it, and either such a statement may mean it, or the code does not contain its name.
 //
-// Job.Unmentioned and Job.RunsPartlyAtHome make exceptions to both cases.
+// Job.Named, TopLevel and Job.RunsPartlyAtHome make exceptions to all three.
 //
 // # Limits
 //

@@ -18,8 +18,9 @@ func Size(name string) int { return len(name) + 4 }
 
 // Code is a text that the units run.
 type Code struct {
-	Text    string
-	IsShell bool // a command line or a shell script
+	Text string
+	// Shell has the same in the syntax of a shell. It is empty for other languages.
+	Shell string
 }
 
 // Unmentioned selects folders that the units get although the job does not mention them.
@@ -30,8 +31,7 @@ const (
 	NoOthers Unmentioned = iota
 	// EmptyOnes are the empty folders at the top, and in the folders that the code mentions.
 	EmptyOnes
-	// TopLevel are all visible folders at the top. Such a folder stays absent only if the code names it in a statement that creates it,
-	// and gridctl has created it here.
+	// TopLevel are all visible folders at the top. They exist even if the job seems to create them.
 	TopLevel
 )
 
@@ -41,16 +41,17 @@ type Delivery int
 // The values of Delivery.
 const (
 	Untouched Delivery = iota
-	Created            // for the results of a job
+	Created            // for the results of this job
 	Filled             // it was empty before, and still counts as empty
 )
 
 // Job describes a job for Select. Only FS and Room are required.
 type Job struct {
-	FS     fs.FS // the job's folder
-	Code   []Code
-	Values [][]string // of the units' parameters
-	// RunsPartlyAtHome is set if a statement of Code may run only on the submitter's computer, as in the module of a Python call. A
+	FS      fs.FS // the job's folder
+	Command Code
+	Scripts []Code
+	Values  [][]string // of the units' parameters
+	// RunsPartlyAtHome is set if a statement of Scripts may run only on the submitter's computer, as in the module of a Python call. A
 	// folder whose name the code contains then always exists.
 	RunsPartlyAtHome bool
 	Unmentioned      Unmentioned
@@ -105,9 +106,12 @@ func LimitWarning(omitted string) string {
 
 // Select returns the folders that the units of a job get without their files.
 func Select(j Job) Selection {
-	s := &selector{Job: j, queue: []candidate{{Folder: Folder{Path: "."}, isInCode: true}}}
+	s := &selector{Job: j, isNamed: map[string]bool{}, queue: []candidate{{Folder: Folder{Path: "."}, isInCode: true}}}
 	if s.DeliveryOf == nil {
 		s.DeliveryOf = func(string) Delivery { return Untouched }
+	}
+	for _, name := range j.Named {
+		s.isNamed[name] = true
 	}
 	for i := 0; i < len(s.queue); i++ { // Each visit appends the folder's subfolders.
 		s.visit(s.queue[i])
@@ -126,6 +130,7 @@ type selector struct {
 	Job
 	Selection
 	parsed         *mentions // see mentions
+	isNamed        map[string]bool
 	queue          []candidate
 	found          []Folder
 	subfolderBytes int
@@ -143,7 +148,7 @@ type candidate struct {
 // mentions reads the code only if the job's folder has a subfolder.
 func (s *selector) mentions() *mentions {
 	if s.parsed == nil {
-		s.parsed = findMentions(s.Code, s.Values)
+		s.parsed = findMentions(&s.Job)
 	}
 	return s.parsed
 }
@@ -174,7 +179,7 @@ func (s *selector) examine(parent candidate, e fs.DirEntry) (c candidate, ok boo
 	switch {
 	case isToolFolder(name):
 		return c, false
-	case use != 0 && parent.Reason == Mentioned && (e.IsDir() || isFolder(s.FS, c.Path)) && !s.isEnvironment(c.Path):
+	case use&(inCode|inValue) != 0 && parent.Reason == Mentioned && (e.IsDir() || isFolder(s.FS, c.Path)) && !s.isEnvironment(c.Path):
 		c.Reason = Mentioned
 	case !isVisible:
 		return c, false
@@ -212,19 +217,18 @@ func (s *selector) isEmpty(dir string) bool {
 
 // staysAbsent reports whether the job seems to create a folder itself.
 func (s *selector) staysAbsent(c candidate) bool {
-	m := s.mentions()
-	isNamed := m.creates(path.Base(c.Path))
+	m, name := s.mentions(), path.Base(c.Path)
+	mayBeMeant := m.createsComputed || c.isCreatedIn
 	switch {
-	case s.HasInputs[c.Path], s.RunsPartlyAtHome && c.isInCode:
+	case s.HasInputs[c.Path], s.isNamed[c.Path], s.isTopLevel(c.Path), s.RunsPartlyAtHome && c.isInCode:
 		return false
-	case s.isTopLevel(c.Path):
-		return isNamed && s.DeliveryOf(c.Path) == Created
-	case isNamed:
+	case m.creates(name), (mayBeMeant || !c.isInCode) && s.DeliveryOf(c.Path) == Created:
 		return true
-	case !m.createsComputed && !c.isCreatedIn:
+	case !mayBeMeant, c.isInCode && m.uses[name]&assigned == 0:
 		return false
 	}
-	return (!c.isInCode || s.DeliveryOf(c.Path) == Created) && !s.isEmpty(c.Path)
+	s.Listed = append(s.Listed, c.Path)
+	return !s.isEmpty(c.Path)
 }
 
 // add records a candidate, and queues it if its subfolders may count. The search for subfolders ends once they cannot all fit.
@@ -255,12 +259,9 @@ func (s *selector) fit() {
 	}
 	s.found = slices.DeleteFunc(s.found, func(f Folder) bool { return s.HasInputs[f.Path] && !s.isTopLevel(f.Path) })
 	slices.SortStableFunc(s.found, func(a, b Folder) int { return cmp.Compare(priority(a), priority(b)) })
-	kept, isNamed, room := map[string]Folder{}, map[string]bool{}, s.Room
-	for _, name := range s.Named {
-		isNamed[name] = true
-	}
+	kept, room := map[string]Folder{}, s.Room
 	for _, f := range s.found {
-		if _, isKept := kept[f.Path]; isKept || isNamed[f.Path] {
+		if _, isKept := kept[f.Path]; isKept || s.isNamed[f.Path] {
 			continue
 		}
 		parent := path.Dir(f.Path)

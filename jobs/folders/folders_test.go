@@ -30,6 +30,13 @@ func pathsOf(s Selection) (paths []string) {
 	return paths
 }
 
+func scriptsOf(code string) []Code {
+	if code == "" {
+		return nil
+	}
+	return []Code{{Text: code}}
+}
+
 func TestSelect(t *testing.T) {
 	const project = "figures/a.svg|empty/|res/a/1.txt|res/b/|hr/smith/cv.txt|src/main.py|src/lib/x.py|my plots/old/1.png|.cache/deep/x|" +
 		"__pycache__/x.pyc|.git/objects/aa/|venv/pyvenv.cfg|venv/lib/|fit-results/job.json|fit-results/units/0/|parallel-results-x/"
@@ -52,8 +59,13 @@ func TestSelect(t *testing.T) {
 		"a long string":             {code: "run('''\nwc >figures/a\n''')", want: "figures"},
 		"backslashes":               {code: `open("res\\a\\x.txt")`, want: "res/a"},
 		"a name with a space":       {code: `open("my plots/" + x)`, want: "my plots/old"},
-		"a value":                   {values: "res/a|my plots", want: "my plots/old|res/a"},
+		"a value":                   {code: "1", values: "res/a|my plots", want: "my plots/old|res/a"},
 		"a value that is a command": {values: "wc x >figures/x", want: "figures"},
+		"a value without a script":  {shell: "echo", values: "hr", want: "hr"},
+		"text for a program":        {shell: `grep hr a; echo "hr is done"`, want: "hr"},
+		"an argument":               {shell: "tool --out=hr; D=res", want: "hr/smith|res/a|res/b"},
+		"a word of a string":        {code: `print("loading hr")`, want: "hr"},
+		"inline code":               {shell: `python -c 'os.chdir("hr")'`, want: "hr/smith"},
 		"a hidden folder":           {shell: "cd .cache", want: ".cache"},
 		"folders of tools":          {shell: "ls .git venv __pycache__ parallel-results-x"},
 		"a results folder":          {shell: "cd fit-results", want: "fit-results"},
@@ -61,30 +73,32 @@ func TestSelect(t *testing.T) {
 		"one that was empty":        {others: EmptyOnes, filled: "figures", want: "empty|figures"},
 		"top level":                 {others: TopLevel, want: "empty|figures|fit-results|hr|my plots|res|src|venv"},
 
-		"created":                       {shell: "mkdir -p figures 'my plots'; cd figures"},
-		"created in Python":             {code: `Path("figures").mkdir(); os.mkdir("./res/")`},
-		"created in R":                  {code: `dir.create("figures", showWarnings = FALSE)`},
-		"mkdir of another folder":       {shell: "mkdir -p logs; echo >res/$1/x", want: "res/a|res/b"},
-		"the same in Python":            {code: `os.makedirs("logs"); open(f"res/{x}/y")`, want: "res/a|res/b"},
-		"mkdir of a subfolder":          {shell: "mkdir figures/$1 hr/$1", want: "figures|hr"},
-		"the same with parts":           {code: `Path("hr", name).mkdir()`, want: "hr"},
-		"the same with a slash":         {code: `(Path("hr") / name).mkdir()`, want: "hr"},
-		"a computed mkdir":              {code: "out = Path('res', name)\nout.mkdir()", want: "res/b"},
-		"the same, for a named folder":  {code: "out = Path('figures')\nout.mkdir()", want: "figures"},
-		"the same, after a delivery":    {code: "out = Path('figures')\nout.mkdir()", created: "figures"},
-		"another job's folders":         {shell: "echo >res/$1/x", created: "res|res/a", want: "res/a|res/b"},
-		"mkdir in a value":              {values: "mkdir figures && touch figures/x"},
-		"mkdir that may run at home":    {code: `os.mkdir("figures")`, atHome: true, want: "figures"},
-		"top level, and created":        {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "empty|fit-results|hr|my plots|res|src|venv"},
-		"an empty one that is created":  {others: EmptyOnes, shell: "mkdir empty"},
-		"mkdir after a # in a string":   {code: `print(' #'); os.mkdir('figures')`},
-		"mkdir in a comment":            {shell: "cd figures # mkdir figures", want: "figures"},
-		"mkdir of similar names":        {shell: "mkdir figures2 myfigures; cd figures", want: "figures"},
-		"a subfolder that was filled":   {shell: "mkdir $TMPDIR/x; cd res/$1", filled: "res/a", want: "res/a|res/b"},
-		"a value that a statement uses": {shell: "mkdir $1", values: "figures"},
+		"created":                         {shell: "mkdir -p figures 'my plots'; cd figures"},
+		"created in Python":               {code: `Path("figures").mkdir(); os.mkdir("./res/")`},
+		"created in R":                    {code: `dir.create("figures", showWarnings = FALSE)`},
+		"mkdir of another folder":         {shell: "mkdir -p logs; echo >res/$1/x", want: "res/a|res/b"},
+		"the same in Python":              {code: `os.makedirs("logs"); open(f"res/{x}/y")`, want: "res/a|res/b"},
+		"mkdir of a subfolder":            {shell: "mkdir figures/$1 hr/$1", want: "figures|hr"},
+		"the same with parts":             {code: `Path("hr", name).mkdir()`, want: "hr"},
+		"the same with a slash":           {code: `(Path("hr") / name).mkdir()`, want: "hr"},
+		"a computed mkdir":                {code: "out = Path('res', name)\nout.mkdir()"},
+		"the same, beside a named folder": {code: "out: Path = Path('hr')\nout.parent.mkdir()\nsave('figures/a')", want: "figures"},
+		"a mkdir of an argument":          {code: "os.mkdir(argv[1]); open(f'res/{x}/y')", want: "res/b"},
+		"a mkdir in a loop":               {shell: "for k in a; do mkdir res/$k; done", want: "res/b"},
+		"a mkdir that was removed":        {shell: "echo >figures/$1", created: "figures", want: "figures"},
+		"created in another way":          {shell: "cp -r x res/$1", created: "res/a", want: "res/b"},
+		"mkdir in a value":                {values: "mkdir figures && touch figures/x"},
+		"mkdir that may run at home":      {code: `os.mkdir("figures")`, atHome: true, want: "figures"},
+		"top level, and created":          {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "empty|figures|fit-results|hr|my plots|res|src|venv"},
+		"an empty one that is created":    {others: EmptyOnes, shell: "mkdir empty"},
+		"mkdir after a # in a string":     {code: `print(' #'); os.mkdir('figures')`},
+		"mkdir in a comment":              {shell: "cd figures # mkdir figures", want: "figures"},
+		"mkdir of similar names":          {shell: "mkdir figures2 myfigures; cd figures", want: "figures"},
+		"a subfolder that was filled":     {shell: "mkdir $TMPDIR/x; cd res/$1", filled: "res/a", want: "res/a|res/b"},
+		"a value that a statement uses":   {shell: "mkdir $1", values: "figures"},
 	} {
 		got := Select(Job{
-			FS: treeOf(project), Code: []Code{{c.shell, true}, {c.code, false}}, Values: [][]string{strings.Split(c.values, "|")},
+			FS: treeOf(project), Command: Code{c.shell, c.shell}, Scripts: scriptsOf(c.code), Values: [][]string{strings.Split(c.values, "|")},
 			Unmentioned: c.others, RunsPartlyAtHome: c.atHome, HasInputs: map[string]bool{"src": true}, Room: MaxBytes,
 			DeliveryOf: func(name string) Delivery {
 				if slices.Contains(strings.Split(c.created, "|"), name) {
@@ -116,7 +130,7 @@ func TestLimit(t *testing.T) {
 	for i := range 5000 {
 		tree[fmt.Sprintf("big/s%04d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
 	}
-	got := Select(Job{FS: tree, Code: []Code{{"cd big figures", true}}, Unmentioned: TopLevel, Room: MaxBytes})
+	got := Select(Job{FS: tree, Command: Code{"cd big figures", "cd big figures"}, Unmentioned: TopLevel, Room: MaxBytes})
 	paths, bytes := pathsOf(got), 0
 	for _, name := range paths {
 		bytes += Size(name)
@@ -134,7 +148,7 @@ func FuzzSelect(f *testing.F) {
 	f.Add("mkdir -p 'c d'/$1\xff", "\xff/")
 	tree := treeOf("a/b/x|c d/|.e/")
 	f.Fuzz(func(t *testing.T, code, value string) {
-		for _, name := range pathsOf(Select(Job{FS: tree, Code: []Code{{code, true}, {code, false}}, Values: [][]string{{value}}, Room: MaxBytes})) {
+		for _, name := range pathsOf(Select(Job{FS: tree, Command: Code{code, code}, Scripts: scriptsOf(code), Values: [][]string{{value}}, Room: MaxBytes})) {
 			if !isFolder(tree, name) || name == "." {
 				t.Errorf("selected %q", name)
 			}

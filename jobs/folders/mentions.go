@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/internal/lazy"
 )
 
@@ -17,6 +18,8 @@ var (
 	// literalCreation matches such a statement if its paths start with literal text.
 	literalCreation = lazy.Regexp(`mkdir(\s+["']?[-\pL\pN_./][^\s|]*)+\s*($|\|)|` +
 		`(mkdir|makedirs|dir\.create)\(([\w.]+\()?[fr]?["'][^{%"']|Path\([fr]?["'][^{%"'].*\.mkdir\(`)
+	// assignment captures a variable, and its value or the items of its loop.
+	assignment = lazy.Regexp(`(\w+)(?:\s*(?::[^=\n]*)?=|\s*<-|\s+in\s)([^;\n]*)`)
 	// pathEnd matches the text after a complete path, and furtherElement the code that appends an element to a string.
 	pathEnd        = lazy.Regexp(`^($|[\s"'),}|>])`)
 	furtherElement = lazy.Regexp(`^["'](\)?\s*[/+]|,\s*[^\d\s=,()][^=,()]*[(,)])`)
@@ -41,40 +44,42 @@ type use uint8
 const (
 	inValue use = 1 << iota
 	inCode
-	whole // not only in the path of a file
+	whole    // it brings its subfolders
+	assigned // see markAssigned
 )
 
 // mentions has the elements of the paths in a job's code and values.
 type mentions struct {
-	uses map[string]use
-	code string // without comments
+	uses       map[string]use
+	code       string // without comments
+	hasScripts bool
 
 	creations       string          // the statements that create folders
 	isCreated       map[string]bool // true for the last element of a path in those, and false for the others
 	createsComputed bool            // one of them does not show where
 }
 
-func findMentions(code []Code, values [][]string) *mentions {
-	m := &mentions{uses: map[string]use{}, isCreated: map[string]bool{}}
+func findMentions(j *Job) *mentions {
+	m := &mentions{uses: map[string]use{}, isCreated: map[string]bool{}, hasScripts: len(j.Scripts) > 0}
 	var all, creations strings.Builder
-	for _, c := range code {
+	for _, c := range append([]Code{j.Command}, j.Scripts...) {
 		text := stringOrComment().ReplaceAllString(c.Text, "$1")
-		m.addCode(text, c.IsShell)
-		if !c.IsShell {
-			for _, quoted := range stringOrComment().FindAllString(text, -1) {
-				m.addCode(quoted, true)
-			}
+		if c.Shell == "" {
+			m.addCode(text)
+		} else {
+			m.addShell(text, calls.Read(c.Shell, 0))
 		}
 		m.addCreations(text, &creations)
 		all.WriteString(text + "\n")
 	}
-	for _, column := range values {
+	for _, column := range j.Values {
 		for _, value := range column {
 			m.addValue(value)
 			m.addCreations(value, &creations) // A value may be a whole command.
 		}
 	}
 	m.code, m.creations = all.String(), creations.String()
+	m.markAssigned()
 	return m
 }
 
@@ -105,17 +110,67 @@ func pathsIn(text string) iter.Seq2[string, string] {
 	}
 }
 
-// addCode records the paths in some code. Without anyWord, only those with a slash count.
-func (m *mentions) addCode(text string, anyWord bool) {
+// addCode records the paths in code of any language but a shell's.
+func (m *mentions) addCode(text string) {
+	m.addPaths(text, false)
+	for _, quoted := range stringOrComment().FindAllString(text, -1) {
+		m.addPaths(quoted, true)
+		m.uses[strings.Trim(quoted, `"'`)] |= whole
+	}
+}
+
+// addShell records the paths in a shell script, of which list is the description.
+func (m *mentions) addShell(text string, list calls.List) {
+	m.addPaths(text, true)
+	for _, c := range list.Commands {
+		list.Words = append(list.Words, c.Arguments...)
+	}
+	for _, word := range list.Words {
+		if word.Role == calls.Path || word.Role == calls.Output || word.Variable != "" {
+			m.uses[word.Value] |= whole
+		}
+	}
+	for _, c := range list.Calls {
+		if c.Code != "" {
+			m.hasScripts = true
+			m.addCode(c.Code)
+		}
+	}
+}
+
+// addPaths records the elements of the paths in a text. Without anyWord, only those with a slash count.
+func (m *mentions) addPaths(text string, anyWord bool) {
 	for word, rest := range pathsIn(text) {
 		if !anyWord && !strings.Contains(word, "/") {
 			continue
 		}
-		elements := strings.FieldsFunc(word, isSeparator)
+		elements, isPath := strings.FieldsFunc(word, isSeparator), strings.ContainsFunc(word, isSeparator)
 		for i, name := range elements {
 			// The last element may be only the start of a name, as in out/run$1.
-			if m.uses[name] |= inCode; i == len(elements)-1 || i == len(elements)-2 && mayBeIncomplete(word, rest) {
+			if m.uses[name] |= inCode; isPath && (i == len(elements)-1 || i == len(elements)-2 && mayBeIncomplete(word, rest)) {
 				m.uses[name] |= whole
+			}
+		}
+	}
+}
+
+// markAssigned finds the names that the code assigns to a variable of a statement that creates a folder.
+func (m *mentions) markAssigned() {
+	isVariable := map[string]bool{}
+	for word := range m.isCreated {
+		variable, _, _ := strings.Cut(word, ".") // as in out.parent.mkdir()
+		isVariable[variable] = true
+	}
+	if len(isVariable) == 0 {
+		return
+	}
+	for _, match := range assignment().FindAllStringSubmatch(m.code, -1) {
+		if !isVariable[match[1]] {
+			continue
+		}
+		for word := range pathsIn(match[2]) {
+			for name := range strings.FieldsFuncSeq(word, isSeparator) {
+				m.uses[name] |= assigned
 			}
 		}
 	}
@@ -140,7 +195,9 @@ func (m *mentions) addCompletePath(text string) {
 	for last = range strings.FieldsFuncSeq(text, isSeparator) {
 		m.uses[last] |= inValue
 	}
-	m.uses[last] |= whole
+	if m.hasScripts || last != text {
+		m.uses[last] |= whole
+	}
 }
 
 // addCreations records the statements of some code that create folders, and appends them to all.

@@ -26,11 +26,16 @@ func isFolder(fsys fs.FS, name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// IsEmpty reports whether a folder has at most a few hidden entries, such as .gitkeep.
+// IsEmpty reports whether a folder has at most a few hidden entries, such as .gitkeep, and __pycache__.
 func IsEmpty(fsys fs.FS, dir string) bool {
 	const few = 8
 	entries := List(fsys, dir, few)
-	return len(entries) < few && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
+	return len(entries) < few && !slices.ContainsFunc(entries, IsContent)
+}
+
+// IsContent reports whether an entry keeps its folder from being empty.
+func IsContent(e fs.DirEntry) bool {
+	return !strings.HasPrefix(e.Name(), ".") && e.Name() != "__pycache__"
 }
 
 // HoldsResults reports whether a folder is a results folder of gridctl.

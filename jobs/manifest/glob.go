@@ -74,7 +74,7 @@ func (g *globber) expand(dir string, segments []string) error {
 	if err != nil {
 		return err
 	}
-	if slices.Equal(segments, []string{"**"}) && dir != "." && !slices.ContainsFunc(entries, isVisible) {
+	if slices.Equal(segments, []string{"**"}) && dir != "." && !slices.ContainsFunc(entries, folders.IsContent) {
 		g.emptyFolders = append(g.emptyFolders, dir)
 	}
 	for _, e := range entries {

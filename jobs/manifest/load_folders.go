@@ -7,16 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/yamlfile"
 )
 
-const (
-	// AllFolders is the entry of the key folders that stands for the visible folders beside job.yaml.
-	AllFolders = "*"
-	// manifestReserve is the part of a manifest that selected folders leave for its blobs, its group and the units of a retry.
-	manifestReserve = 2 << 10
-)
+// manifestReserve is the part of a manifest that selected folders leave for its blobs, its group and the units of a retry.
+const manifestReserve = 2 << 10
 
 // emptyFolder is an empty folder that an entry of inputs names or contains.
 type emptyFolder struct {
@@ -28,13 +25,15 @@ type emptyFolder struct {
 // folders decides which folders exist in a unit without any input: those that job.yaml names, and those that package folders selects.
 func (l *loader) folders(f yamlfile.Field) {
 	l.detectOutputFolders()
-	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes, DeliveryOf: l.options.DeliveryOf}
+	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes}
+	if l.options.TopLevelFolders {
+		job.Unmentioned = folders.TopLevel
+	}
+	if deliveryOf := l.options.DeliveryOf; deliveryOf != nil {
+		job.DeliveryOf = func(name string) folders.Delivery { return deliveryOf(l.spec, name) }
+	}
 	for _, item := range l.oneOrMany(f) {
-		switch name, ok := l.path(item); {
-		case !ok || !l.requireNative(item):
-		case name == AllFolders:
-			job.Unmentioned = folders.TopLevel
-		case l.checkFolderName(item, name):
+		if name, ok := l.path(item); ok && l.requireNative(item) && l.checkFolderName(item, name) {
 			job.Named = append(job.Named, name)
 		}
 	}
@@ -62,7 +61,7 @@ func (l *loader) selectFolders(job folders.Job) {
 		job.Room -= folders.Size(name)
 	}
 	job.Room = min(job.Room, MaxSize-manifestReserve-size)
-	job.Code, job.HasInputs = append(l.scripts, folders.Code{Text: l.commandText(), IsShell: true}), l.foldersWithInputs()
+	job.Command, job.Scripts, job.HasInputs = l.commandCode(), l.scripts, l.foldersWithInputs()
 	for _, c := range l.table.Columns {
 		job.Values = append(job.Values, c.Values)
 	}
@@ -84,25 +83,25 @@ func (l *loader) selectFolders(job folders.Job) {
 	}
 }
 
-// commandText returns the job's commands, outputs and variables, with a line for each word.
-func (l *loader) commandText() string {
-	j := &l.spec.Job
-	lines := slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, j.RestartFiles)
-	if j.Combine != nil {
-		lines = append(lines, j.Combine.Args...)
-	}
-	for _, v := range j.Env {
-		lines = append(lines, v.Value)
-	}
-	// The name of a placeholder, such as ${data}, mentions no folder. Its values may.
-	unknown := Values{}
-	for _, name := range l.placeholderNames() {
+// commandCode returns the job's commands, variables and outputs. Its text has a line for each word.
+func (l *loader) commandCode() folders.Code {
+	j, unknown := &l.spec.Job, Values{}
+	for _, name := range l.placeholderNames() { // The name of a placeholder, such as ${data}, mentions no folder. Its values may.
 		unknown[name] = "$_"
 	}
-	for i, line := range lines {
-		lines[i] = unknown.Expand(line)
+	words, env := unknown.Command(j)
+	commands := []string{JoinWords(words)}
+	if j.Combine != nil {
+		words, commands = append(words, j.Combine.Args...), append(commands, JoinWords(j.Combine.Args))
 	}
-	return strings.Join(lines, "\n")
+	for _, v := range env {
+		if words = append(words, v.Value); strings.HasPrefix(v.Name, calls.FunctionPrefix) {
+			commands = append(commands, "f"+v.Value)
+		} else {
+			commands = append(commands, "v="+JoinWords([]string{v.Value}))
+		}
+	}
+	return folders.Code{Text: strings.Join(slices.Concat(words, j.Outputs, j.RequiredOutputs, j.RestartFiles), "\n"), Shell: strings.Join(commands, "\n")}
 }
 
 // foldersWithInputs returns the folders that have an input at any depth.
@@ -120,8 +119,7 @@ func (l *loader) foldersWithInputs() map[string]bool {
 
 func (l *loader) checkFolderName(item yamlfile.Field, name string) bool {
 	if name == "." || strings.Contains(name, "${") || isGlob(name) && !l.dir.isFolder(name) {
-		l.Wrong(item, fmt.Sprintf("%q is not the name of a folder", yamlfile.Clip(name)),
-			`name each folder, without placeholders or globs, or write "*" for all that are beside job.yaml`)
+		l.Wrong(item, fmt.Sprintf("%q is not the name of a folder", yamlfile.Clip(name)), "name each folder, without placeholders or globs")
 		return false
 	}
 	for part := name; part != "."; part = path.Dir(part) {

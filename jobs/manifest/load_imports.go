@@ -56,7 +56,11 @@ func (l *loader) imports() {
 func (l *loader) addScript(name, text string) {
 	language := calls.LanguageOfFile(name, text)
 	isPlain := language == "" && !calls.IsNotebook(name) && !strings.HasPrefix(text, "#!") && !strings.Contains(text, "\x00") // A shell runs it.
-	l.scripts = append(l.scripts, folders.Code{Text: text, IsShell: language == calls.Shell || isPlain})
+	code := folders.Code{Text: text}
+	if language == calls.Shell || isPlain {
+		code.Shell = text
+	}
+	l.scripts = append(l.scripts, code)
 }
 
 // readCode returns the start of a script, or the code in the start of a notebook.

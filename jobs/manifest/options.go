@@ -18,8 +18,10 @@ type Options struct {
 
 	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
 	Functions map[string]string
-	// DeliveryOf is that of folders.Job.
-	DeliveryOf func(folder string) folders.Delivery
+	// TopLevelFolders gives the units all visible folders beside job.yaml; see folders.TopLevel.
+	TopLevelFolders bool
+	// DeliveryOf is that of folders.Job. The job has its name, command and calls by then.
+	DeliveryOf func(job *Spec, folder string) folders.Delivery
 }
 
 // WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet

@@ -57,6 +57,16 @@ var secondRuns = []struct{ name, script, stdout string }{
 		"v1 0\nv1 1\nv2 0\nv2 1\n",
 	},
 	{
+		"a script that copies its folders, and one that writes into them", `
+		mkdir runs; echo x >template; printf 'name: copy\ncommand: sh r.sh ${unit}\ninputs: template\nunits: 2\n' >job.yaml
+		for v in v1 v2; do
+			echo "[ -d runs/\$1 ] && exit; install -D template runs/\$1/t; echo $v >runs/\$1/x" >r.sh
+			gridctl submit job.yaml --wait --replace --collect . >&2; cat runs/*/x
+		done
+		echo 'echo next >runs/$1/y' >next.sh; gridctl parallel sh next.sh ::: 0 1; cat runs/*/y`,
+		"v1\nv1\nv2\nv2\nnext\nnext\n",
+	},
+	{
 		"reuse after a delivery", `
 		echo 'mkdir -p sizes; echo $GRID_SEED >sizes/$1' >size.sh
 		line() { gridctl parallel --reuse --replace sh "$@" 2>&1 | grep -E '^(reusing|changed|warning)'; }

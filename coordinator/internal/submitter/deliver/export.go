@@ -79,6 +79,9 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
 		options.Submitted = time.Time{}
 	}
+	if d.reviewer != nil {
+		options.Marks, options.Folders = d.reviewer.review.Marks, d.reviewer.review.Folders
+	}
 	if o.Temporary {
 		options.Temporary = true
 		if o.From != "" { // Every unit has a file of that name, and the table has their contents.

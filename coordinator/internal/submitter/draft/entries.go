@@ -24,6 +24,7 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 func (d *Draft) listEntries(withUnsent bool) error {
 	d.findCredentials()
 	if d.Entries = d.sentEntries(nil); d.line != nil {
+		d.line.unnameAdded(d.hasCredentials)
 		if err := d.line.checkPackageInputs(d.Entries); err != nil {
 			return err
 		}

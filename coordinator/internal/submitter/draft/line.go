@@ -16,12 +16,16 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// LineName is the file name in the problems of a Line.
-const LineName = "the command"
+const (
+	// DefaultLineName is the name of every one-line job whose user has not chosen one.
+	DefaultLineName = "parallel"
+	// lineFile is the file name in the problems of a Line.
+	lineFile = "the command"
+)
 
 // Line is a one-line job in the current folder.
 type Line struct {
-	// Definition is the job as it was typed. Prepare adds the functions and packages that it finds.
+	// Definition is the job as it was typed. Prepare adds the functions, folders and packages that it finds.
 	Definition manifest.Definition
 	// Causes has the files and folders that the line sends, by path.
 	Causes map[string]Cause
@@ -80,13 +84,28 @@ func (l *Line) checkPackageInputs(entries []Entry) error {
 	return nil
 }
 
-// keepFunctions copies the functions that the job's scripts call into its definition.
-func (l *Line) keepFunctions(spec *manifest.Spec) {
+// complete copies into the definition what only a line gets: the functions that its scripts call, and the folders at the top.
+func (l *Line) complete(spec *manifest.Spec) {
+	d := &l.Definition
 	for _, v := range spec.Job.Env {
 		if strings.HasPrefix(v.Name, calls.FunctionPrefix) {
-			l.Definition.Env = SetVariable(l.Definition.Env, v)
+			d.Env = SetVariable(d.Env, v)
 		}
 	}
+	for _, name := range spec.Job.Folders {
+		if !strings.Contains(name, "/") && !slices.Contains(d.Folders, name) {
+			d.Folders = append(d.Folders, name)
+		}
+	}
+}
+
+// unnameAdded removes from the definition's inputs the private scripts that only a function names. A saved job would count them as named.
+// It still finds them, because it runs them.
+func (l *Line) unnameAdded(hasCredentials map[string]bool) {
+	l.Definition.Inputs = slices.DeleteFunc(l.Definition.Inputs, func(name string) bool {
+		cause, isKnown := l.Causes[name]
+		return isKnown && cause.Origin == Added && hasCredentials[name]
+	})
 }
 
 // explain replaces the reason of a listed file by that from the command line. entry is the one in inputs that sends the file.

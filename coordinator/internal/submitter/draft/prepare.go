@@ -81,10 +81,9 @@ func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	if o.OnEntries != nil {
 		o.OnEntries(d)
 	}
-	if o.Purpose == Save {
+	if d.reportNotes(o.Notify); o.Purpose == Save {
 		return d, nil
 	}
-	d.reportNotes(o.Notify)
 	d.applyDefaults()
 	if err := d.resolvePackages(ctx, &o); err != nil {
 		return nil, err
@@ -108,11 +107,13 @@ func (d *Draft) load(source Source, o *Options) error {
 			d.Support[name], err = executor.Inspect(wasm)
 			return err
 		},
-		DeliveryOf: func(folder string) folders.Delivery { return deliveries.Of(folder).Effect },
+		DeliveryOf: func(job *manifest.Spec, folder string) folders.Delivery {
+			return deliveries.Of(folder).For(marksOf(job))
+		},
 	}
 	switch {
 	case d.line != nil:
-		d.name, options.Functions = LineName, d.line.Functions
+		d.name, options.Functions, options.TopLevelFolders = lineFile, d.line.Functions, true
 		d.Spec, err = options.Define(&d.line.Definition, d.name, ".")
 	case source.Path == Stdin && source.Stdin != nil:
 		d.name = stdinName
@@ -125,12 +126,24 @@ func (d *Draft) load(source Source, o *Options) error {
 		return err
 	}
 	if d.line != nil {
-		d.line.keepFunctions(d.Spec)
+		d.line.complete(d.Spec)
 	}
 	for _, v := range env {
 		d.Spec.Job.Env = SetVariable(d.Spec.Job.Env, v)
 	}
 	return d.checkLimits()
+}
+
+// marksOf returns the value for results.CollectOptions.Marks: a job's command, its first script, and the name that its user has chosen.
+func marksOf(job *manifest.Spec) []string {
+	marks := []string{jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()[:16]}
+	if i := slices.IndexFunc(job.Calls, func(c manifest.Call) bool { return c.Script != "" }); i >= 0 {
+		marks = append(marks, "script "+job.Calls[i].Script)
+	}
+	if job.Job.Name != DefaultLineName {
+		marks = append(marks, "name "+job.Job.Name)
+	}
+	return marks
 }
 
 // checkLimits finds the problems that package manifest cannot know.

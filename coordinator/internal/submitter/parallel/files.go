@@ -59,7 +59,7 @@ func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err
 	}
 	j.warn(parents.warning)
 	slices.Sort(inputs)
-	return withoutCovered(slices.Compact(inputs), nil), append([]string{manifest.AllFolders}, parents.names...), nil
+	return withoutCovered(slices.Compact(inputs), nil), parents.names, nil
 }
 
 // inputsFor returns the entries of inputs for a word, whose texts in the units are names.

@@ -292,7 +292,7 @@ func (j *Job) define(c *command, o *Options) error {
 		env = draft.SetVariable(env, v)
 	}
 	j.Definition = manifest.Definition{
-		Name: cmp.Or(o.Name, "parallel"), Command: c.argv, Env: env, Units: j.Definition.Units,
+		Name: cmp.Or(o.Name, draft.DefaultLineName), Command: c.argv, Env: env, Units: j.Definition.Units,
 		Packages: manifest.PackageList{Specs: splitPackages(o.Packages), Environment: o.Environment},
 		Inputs:   slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)), Folders: folders,
 		Group: o.Group, Memory: o.Memory, Keep: o.Keep, Cores: o.Cores, Reuse: o.Reuse, MaxFailures: maxFailures, SuccessCodes: o.SuccessCodes,

@@ -136,11 +136,13 @@ func TestJobFile(t *testing.T) {
 	inProject(t)
 	j, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
 		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Group: "hr", Memory: "2GiB", Timeout: time.Hour})
+	must(t, err)
+	draftOf(t, j)
 	const want = `name: "parallel"
 command: ["python", "fit.py", "${arg}"]
 packages: ["python=3.12", "numpy>=1,<3", "pandas"]
 inputs: ["*.py"]
-folders: ["*"]
+folders: ["data", "out"]
 group: "hr"
 memory: "2GiB"
 timeout: "1h0m0s"
@@ -148,7 +150,7 @@ units:
   parameters:
     arg: ["a"]
 `
-	if must(t, err); yamlOf(t, j) != want || len(j.Notes)+len(j.Warnings) != 0 {
+	if yamlOf(t, j) != want || len(j.Notes)+len(j.Warnings) != 0 {
 		t.Errorf("%q\n%s", j.Notes, yamlOf(t, j))
 	}
 }

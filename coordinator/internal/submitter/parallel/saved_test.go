@@ -96,8 +96,12 @@ func TestFileOfAFunctionCountsAsAdded(t *testing.T) {
 	must(t, os.WriteFile("site.sh", []byte("PASSWORD=x"), 0o600))
 	t.Setenv(calls.FunctionVariable("query"), "() { . ./site.sh\n}")
 	for row, want := range map[string]bool{"query ::: 1": true, "query ::: 1 --input site.sh": false, "query; cat site.sh ::: 1": false} {
-		if files, _ := sentBy(t, row, Options{}); len(files) != 1 || (files[0].Added && files[0].IsDoubtful()) != want {
-			t.Errorf("%s: %+v", row, files)
+		j := translateRow(t, row, Options{})
+		typed, _ := draftOf(t, j)
+		for _, d := range []*draft.Draft{typed, draftOfYAML(t, yamlOf(t, j))} {
+			if files := d.Contents(nil).Files; len(files) != 1 || (files[0].Added && files[0].IsDoubtful()) != want {
+				t.Errorf("%s: %+v", row, files)
+			}
 		}
 	}
 }

@@ -117,7 +117,7 @@ func TestScriptThatActivatesAnotherEnvironment(t *testing.T) {
 	t.Setenv("CONDA_DEFAULT_ENV", "base")
 	for line, want := range map[string]bool{". one/bin/activate": false, ". two/bin/activate": true, "conda activate base": false, "conda activate ml": true} {
 		must(t, os.WriteFile("run.sh", []byte(line+"\npython3 fit.py"), 0o600))
-		if _, warnings := sentBy(t, "bash run.sh ::: 1", Options{}); strings.Contains(warnings, "the job activates") != want {
+		if _, warnings := sentBy(t, "bash run.sh ::: 1", Options{}); strings.Contains(warnings, "but gridctl takes its packages from") != want {
 			t.Errorf("%s: %s", line, warnings)
 		}
 	}

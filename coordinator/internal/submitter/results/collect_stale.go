@@ -37,6 +37,7 @@ func (c *collection) findEarlier(key string) *earlierFile {
 // handleStale removes or reports the earlier files that the current results lack.
 func (c *collection) handleStale() error {
 	folders := map[string]bool{} // from which files were removed
+	isSkipped := c.skippedFolders()
 	for i := range c.earlier {
 		old := &c.earlier[i]
 		if c.files.at(old.key) != nil || slices.Contains(c.options.Except, old.path) {
@@ -45,7 +46,7 @@ func (c *collection) handleStale() error {
 		if err := c.checkStale(old); err != nil {
 			return fmt.Errorf("check the earlier file %.200q: %w", old.path, err)
 		}
-		if old.removable && c.options.Replace {
+		if old.removable = old.removable && !isSkipped(old.path); old.removable && c.options.Replace {
 			if err := c.target.remove(old.path); err != nil {
 				return fmt.Errorf("remove the earlier file %.200q: %w", old.path, err)
 			}
@@ -56,6 +57,22 @@ func (c *collection) handleStale() error {
 		}
 	}
 	return c.removeEmptied(slices.Sorted(maps.Keys(folders)))
+}
+
+// skippedFolders returns a function that reports whether a path is in one of the units' Folders into which no unit has written.
+func (c *collection) skippedFolders() func(name string) bool {
+	isSkipped := map[string]bool{}
+	for _, folder := range c.options.Folders {
+		for ; folder != "." && c.files.below(c.from.pathKey(folder)) == nil; folder = path.Dir(folder) {
+			isSkipped[folder] = true
+		}
+	}
+	return func(name string) bool {
+		for name != "." && !isSkipped[name] {
+			name = path.Dir(name)
+		}
+		return isSkipped[name]
+	}
 }
 
 // checkStale sets gone and removable.

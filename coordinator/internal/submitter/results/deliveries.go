@@ -1,11 +1,13 @@
 package results
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"idlegrid/jobs/folders"
@@ -15,6 +17,15 @@ import (
 type Delivery struct {
 	Effect folders.Delivery
 	Time   time.Time
+	Marks  []string // of the job; see CollectOptions
+}
+
+// For returns the effect as a job with some marks sees it. A folder that another job has created is like one of the user's.
+func (d Delivery) For(marks []string) folders.Delivery {
+	if d.Effect == folders.Created && len(d.Marks) > 0 && !slices.ContainsFunc(d.Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {
+		return folders.Untouched
+	}
+	return d.Effect
 }
 
 // Deliveries looks up the folders that Collect has created or filled. Each target of Collect has one entry in Written, so a folder may be
@@ -57,13 +68,18 @@ func (d *Deliveries) Of(folder string) (last Delivery) {
 	}
 }
 
+// deliveredFolder is one line of a target's entry.
+type deliveredFolder struct {
+	Path string
+	Delivery
+}
+
 func (w Written) deliveredTo(target string) map[string]Delivery {
 	found := map[string]Delivery{}
 	intact := w.read(entryName("folders", target), func(line string) error {
-		var name string
-		var effect, nanoseconds int64
-		_, err := fmt.Sscanf(line, "%d %d %q", &effect, &nanoseconds, &name)
-		found[name] = Delivery{folders.Delivery(effect), time.Unix(0, nanoseconds)}
+		var entry deliveredFolder
+		err := json.Unmarshal([]byte(line), &entry)
+		found[entry.Path] = entry.Delivery
 		return err
 	})
 	if !intact {
@@ -73,7 +89,7 @@ func (w Written) deliveredTo(target string) map[string]Delivery {
 }
 
 // recordDeliveries adds the effects on a target's folders to its entry, and drops the folders that no longer exist.
-func (w Written) recordDeliveries(t *target) error {
+func (w Written) recordDeliveries(t *target, marks []string) error {
 	maps.DeleteFunc(t.effects, func(_ string, effect folders.Delivery) bool { return effect == folders.Untouched })
 	if w.Dir == "" || len(t.effects) == 0 {
 		return nil
@@ -82,17 +98,17 @@ func (w Written) recordDeliveries(t *target) error {
 	all, now := w.deliveredTo(dir), time.Now()
 	for name, effect := range t.effects {
 		if effect == folders.Created || all[name].Effect != folders.Created { // Removing stale files may have emptied a created folder.
-			all[name] = Delivery{effect, now}
+			all[name] = Delivery{effect, now, marks}
 		}
 	}
-	err := w.write(entryName("folders", dir), func(yield func(string) bool) {
-		for name, d := range all {
-			if _, err := t.root.Lstat(name); err == nil && !yield(fmt.Sprintf("%d %d %q", d.Effect, d.Time.UnixNano(), name)) {
-				return
-			}
+	var lines []string
+	for name, d := range all {
+		if _, err := t.root.Lstat(name); err == nil {
+			line, _ := json.Marshal(deliveredFolder{name, d}) // These types cannot fail.
+			lines = append(lines, string(line))
 		}
-	})
-	if err != nil {
+	}
+	if err := w.write(entryName("folders", dir), slices.Values(lines)); err != nil {
 		return fmt.Errorf("record the folders that gridctl created in %s: %w", t.dir, err)
 	}
 	return nil

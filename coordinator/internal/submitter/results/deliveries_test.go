@@ -1,11 +1,14 @@
 package results
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
@@ -26,7 +29,7 @@ func TestCollectRecordsItsEffectsOnFolders(t *testing.T) {
 	files := []record.File{{Path: "empty/sub/x"}, {Path: "full/x"}, {Path: "new one/a/x"}}
 	check(from.Put(0, &Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: files}}))
 	for _, target := range []string{".", "other", "."} {
-		_, err = from.Collect(filepath.Join(project, target), CollectOptions{Written: written, Temporary: true})
+		_, err = from.Collect(filepath.Join(project, target), CollectOptions{Written: written, Temporary: true, Marks: []string{"a", "b"}})
 		check(err)
 	}
 	for name, want := range map[string]folders.Delivery{
@@ -37,7 +40,27 @@ func TestCollectRecordsItsEffectsOnFolders(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", name, got, want)
 		}
 	}
-	if got := written.Deliveries(filepath.Join(project, "new one")).Of("a").Effect; got != folders.Created {
-		t.Errorf("seen from a subfolder: got %d", got)
+	d := written.Deliveries(filepath.Join(project, "new one")).Of("a")
+	if d.For([]string{"b", "c"}) != folders.Created || d.For([]string{"c"}) != folders.Untouched {
+		t.Errorf("seen from a subfolder: got %+v", d)
+	}
+}
+
+func TestReplaceKeepsTheFilesOfAFolderThatAUnitHasSkipped(t *testing.T) {
+	project, dir, written := t.TempDir(), t.TempDir(), Written{Dir: t.TempDir()}
+	var got Collected
+	for run, files := range [][]record.File{{{Path: "runs/a/x"}, {Path: "runs/b/old"}, {Path: "runs/c/x"}}, {{Path: "runs/b/new"}}} {
+		from, err := Open(dir, Job{ID: jobs.Digest{byte(run)}, Name: "j", Units: 1, Local: true, Replace: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		putErr := from.Put(0, &Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: files}})
+		got, err = from.Collect(project, CollectOptions{Written: written, Replace: true, Folders: []string{"runs/a", "runs/b"}})
+		if err := errors.Join(putErr, err, from.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got.Removed != 2 || !slices.Equal(got.Stale, []string{"runs/a/x"}) {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -14,7 +14,7 @@ func selectFolders(start header, path string) (foldersEvent, error) {
 	}
 	job := folders.Job{FS: os.DirFS(w.Dir), Values: [][]string{w.Values}, RunsPartlyAtHome: true, Unmentioned: folders.NoOthers, Room: folders.MaxBytes}
 	for _, script := range w.Scripts {
-		job.Code = append(job.Code, folders.Code{Text: script.Text})
+		job.Scripts = append(job.Scripts, folders.Code{Text: script.Text})
 	}
 	selection := folders.Select(job)
 	e := foldersEvent{header: start, Folders: []string{}, Listed: selection.Listed}

@@ -27,7 +27,7 @@ func TestFoldersRequest(t *testing.T) {
 			{"os.system('wc -l x >out/a.txt')", "", "out", ". out"},
 			{"", "wc -l x >out/a.txt", "out", ". out"},
 			{"open('res/{}/x.txt', 'w')", "", "res/a", ". res res/a"},
-			{"Path('res', name).mkdir()", "a", "res", ". res"},
+			{"Path('res', name).mkdir()", "a", "res", ". res res/a"},
 			{"os.makedirs('out')", "", "out", ". out"},
 		} {
 			e := s.askFolders(dir, c.script, c.value)

@@ -24,6 +24,8 @@ type Review struct {
 	SentPatterns map[string]bool
 	// StdinBlocks is the result of manifest.Spec.StdinBlocks.
 	StdinBlocks string
+	// Marks and Folders are those of results.CollectOptions.
+	Marks, Folders []string
 	// Mentioned has the results of Find that may be outputs.
 	Mentioned []Missing
 
