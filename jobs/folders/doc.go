@@ -8,7 +8,7 @@
 //
 // A folder is mentioned if its name, and that of each parent, is an element of a path in the job's command, values or scripts. In a
 // shell script every word counts. In other languages only strings and words with a slash do, because a variable such as data says
-// nothing about a folder. Comments never count.
+// nothing about a folder. Comments never count, and neither do $NAME, {NAME} or a number without a slash.
 //
 // A mentioned folder brings all its visible subfolders, unless it appears only
 //
@@ -25,7 +25,8 @@
 //   - A statement with mkdir, makedirs or dir.create names it.
 //   - The folder has entries, and such a statement may mean it, because it names a parent or computes its path. That does not apply
 //     if the code contains the folder's name, unless it assigns that name to a variable of the statement.
-//   - An earlier run of the same job has created it, and either such a statement may mean it, or the code does not contain its name.
+//   - An earlier run of the same job has created it. That does not apply to a folder at the top whose name the code contains, unless
+//     such a statement may mean it.
 //
 // Job.Named, TopLevel and Job.RunsPartlyAtHome make exceptions to all three.
 //

@@ -222,7 +222,7 @@ func (s *selector) staysAbsent(c candidate) bool {
 	switch {
 	case s.HasInputs[c.Path], s.isNamed[c.Path], s.isTopLevel(c.Path), s.RunsPartlyAtHome && c.isInCode:
 		return false
-	case m.creates(name), (mayBeMeant || !c.isInCode) && s.DeliveryOf(c.Path) == Created:
+	case m.creates(name), (mayBeMeant || !c.isInCode || c.Path != name) && s.DeliveryOf(c.Path) == Created:
 		return true
 	case !mayBeMeant, c.isInCode && m.uses[name]&assigned == 0:
 		return false

@@ -39,7 +39,7 @@ func scriptsOf(code string) []Code {
 
 func TestSelect(t *testing.T) {
 	const project = "figures/a.svg|empty/|res/a/1.txt|res/b/|hr/smith/cv.txt|src/main.py|src/lib/x.py|my plots/old/1.png|.cache/deep/x|" +
-		"__pycache__/x.pyc|.git/objects/aa/|venv/pyvenv.cfg|venv/lib/|fit-results/job.json|fit-results/units/0/|parallel-results-x/"
+		"__pycache__/x.pyc|.git/objects/aa/|venv/pyvenv.cfg|venv/lib/|fit-results/job.json|fit-results/units/0/|parallel-results-x/|1/2/x"
 	for name, c := range map[string]struct {
 		shell, code, values, created, filled string
 		others                               Unmentioned
@@ -49,6 +49,8 @@ func TestSelect(t *testing.T) {
 		"nothing mentioned":         {code: "print(1)"},
 		"a folder with files":       {code: `Path("figures", name)`, want: "figures"},
 		"a variable":                {code: `hr = figures = 1`},
+		"a variable in a path":      {shell: "echo $hr/x ${res}", code: `f"{figures}/x"`},
+		"a number":                  {shell: "mkdir 1/$2; exit 2", want: "1"},
 		"a comment":                 {shell: "true # see hr and figures/"},
 		"a part of a word":          {shell: "thread figures2 my"},
 		"a nested folder":           {shell: "echo >res/a/$1.txt", want: "res/a"},
@@ -71,7 +73,7 @@ func TestSelect(t *testing.T) {
 		"a results folder":          {shell: "cd fit-results", want: "fit-results"},
 		"empty ones":                {others: EmptyOnes, shell: "cat res/x.txt", want: "empty|res/b"},
 		"one that was empty":        {others: EmptyOnes, filled: "figures", want: "empty|figures"},
-		"top level":                 {others: TopLevel, want: "empty|figures|fit-results|hr|my plots|res|src|venv"},
+		"top level":                 {others: TopLevel, want: "1|empty|figures|fit-results|hr|my plots|res|src|venv"},
 
 		"created":                         {shell: "mkdir -p figures 'my plots'; cd figures"},
 		"created in Python":               {code: `Path("figures").mkdir(); os.mkdir("./res/")`},
@@ -89,7 +91,7 @@ func TestSelect(t *testing.T) {
 		"created in another way":          {shell: "cp -r x res/$1", created: "res/a", want: "res/b"},
 		"mkdir in a value":                {values: "mkdir figures && touch figures/x"},
 		"mkdir that may run at home":      {code: `os.mkdir("figures")`, atHome: true, want: "figures"},
-		"top level, and created":          {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "empty|figures|fit-results|hr|my plots|res|src|venv"},
+		"top level, and created":          {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "1|empty|figures|fit-results|hr|my plots|res|src|venv"},
 		"an empty one that is created":    {others: EmptyOnes, shell: "mkdir empty"},
 		"mkdir after a # in a string":     {code: `print(' #'); os.mkdir('figures')`},
 		"mkdir in a comment":              {shell: "cd figures # mkdir figures", want: "figures"},
