@@ -117,7 +117,7 @@ func Select(j Job) Selection {
 		s.visit(s.queue[i])
 	}
 	for _, name := range j.InInputs {
-		if !s.mentions().creates(path.Base(name)) {
+		if s.mentions().creatingOf(path.Base(name))&created == 0 {
 			s.found = append(s.found, Folder{name, InInput})
 		}
 	}
@@ -142,7 +142,7 @@ type candidate struct {
 	isInCode    bool // the code has its name, and those of its parents
 	bringsAll   bool // of its visible subfolders
 	behindLink  bool
-	isCreatedIn bool // a statement that creates a folder has its name, or that of a parent
+	isCreatedIn bool // a statement may create folders below it, or needs it or a parent to be absent
 }
 
 // mentions reads the code only if the job's folder has a subfolder.
@@ -164,8 +164,12 @@ func (s *selector) visit(parent candidate) {
 	}
 	slices.SortFunc(subfolders, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, e := range subfolders {
-		if c, ok := s.examine(parent, e); ok && !s.staysAbsent(c) {
+		switch c, ok := s.examine(parent, e); {
+		case !ok:
+		case !s.staysAbsent(c):
 			s.add(c)
+		case c.Reason == Mentioned: // After mkdir -p res, a script may still expect the subfolders of res.
+			s.queue = append(s.queue, c)
 		}
 	}
 }
@@ -175,7 +179,7 @@ func (s *selector) examine(parent candidate, e fs.DirEntry) (c candidate, ok boo
 	name, m := e.Name(), s.mentions()
 	use, isVisible := m.useOf(name), !strings.HasPrefix(name, ".")
 	c.Path, c.behindLink = path.Join(parent.Path, name), parent.behindLink || !e.IsDir()
-	c.isInCode, c.isCreatedIn = parent.isInCode && use&inCode != 0, parent.isCreatedIn || m.createsIn(name)
+	c.isInCode, c.isCreatedIn = parent.isInCode && use&inCode != 0, parent.isCreatedIn || m.creatingOf(name)&(createdIn|mustBeNew) != 0
 	switch {
 	case isToolFolder(name):
 		return c, false
@@ -222,7 +226,7 @@ func (s *selector) staysAbsent(c candidate) bool {
 	switch {
 	case s.HasInputs[c.Path], s.isNamed[c.Path], s.isTopLevel(c.Path), s.RunsPartlyAtHome && c.isInCode:
 		return false
-	case m.creates(name), (mayBeMeant || !c.isInCode || c.Path != name) && s.DeliveryOf(c.Path) == Created:
+	case m.creatingOf(name)&created != 0, (mayBeMeant || !c.isInCode || c.Path != name) && s.DeliveryOf(c.Path) == Created:
 		return true
 	case !mayBeMeant, c.isInCode && m.uses[name]&assigned == 0:
 		return false

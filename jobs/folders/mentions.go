@@ -18,6 +18,8 @@ var (
 	// literalCreation matches such a statement if its paths start with literal text.
 	literalCreation = lazy.Regexp(`mkdir(\s+["']?[-\pL\pN_./][^\s|]*)+\s*($|\|)|` +
 		`(mkdir|makedirs|dir\.create)\(([\w.]+\()?[fr]?["'][^{%"']|Path\([fr]?["'][^{%"'].*\.mkdir\(`)
+	// acceptsExisting matches such a statement if it succeeds although its folder exists.
+	acceptsExisting = lazy.Regexp(`mkdir\s(.*\s)?(-\w*p|--parents)|exist_ok\s*=\s*True|dir\.create`)
 	// assignment captures a variable, and its value or the items of its loop.
 	assignment = lazy.Regexp(`(\w+)(?:\s*(?::[^=\n]*)?=|\s*<-|\s+in\s)([^;\n]*)`)
 	// pathEnd matches the text after a complete path, and furtherElement the code that appends an element to a string.
@@ -48,19 +50,28 @@ const (
 	assigned // see markAssigned
 )
 
+// creating is a set of roles that a name has in the statements that create folders.
+type creating uint8
+
+const (
+	created   creating = 1 << iota
+	mustBeNew          // The statement fails if the folder exists.
+	createdIn          // It is the parent of a computed path.
+)
+
 // mentions has the elements of the paths in a job's code and values.
 type mentions struct {
 	uses       map[string]use
 	code       string // without comments
 	hasScripts bool
 
-	creations       string          // the statements that create folders
-	isCreated       map[string]bool // true for the last element of a path in those, and false for the others
-	createsComputed bool            // one of them does not show where
+	creations       string              // the statements that create folders
+	inCreations     map[string]creating // the words and path elements in those
+	createsComputed bool                // one of them does not show where
 }
 
 func findMentions(j *Job) *mentions {
-	m := &mentions{uses: map[string]use{}, isCreated: map[string]bool{}, hasScripts: len(j.Scripts) > 0}
+	m := &mentions{uses: map[string]use{}, inCreations: map[string]creating{}, hasScripts: len(j.Scripts) > 0}
 	var all, creations strings.Builder
 	for _, c := range append([]Code{j.Command}, j.Scripts...) {
 		text := stringOrComment().ReplaceAllString(c.Text, "$1")
@@ -160,7 +171,7 @@ func (m *mentions) addPaths(text string, anyWord bool) {
 // markAssigned finds the names that the code assigns to a variable of a statement that creates a folder.
 func (m *mentions) markAssigned() {
 	isVariable := map[string]bool{}
-	for word := range m.isCreated {
+	for word := range m.inCreations {
 		variable, _, _ := strings.Cut(word, ".") // as in out.parent.mkdir()
 		isVariable[variable] = true
 	}
@@ -180,7 +191,7 @@ func (m *mentions) markAssigned() {
 }
 
 func mayBeIncomplete(word, rest string) bool {
-	return !strings.HasSuffix(word, "/") && (path.Ext(word) == "" || rest != "" && strings.Contains("${%*?", rest[:1]))
+	return !strings.HasSuffix(word, "/") && (path.Ext(word) == "" || strings.IndexAny(rest[:min(len(rest), 1)], "${%*?") == 0)
 }
 
 // addValue records a value as one path, and its words too, because it may be a command.
@@ -208,12 +219,23 @@ func (m *mentions) addCreations(code string, all *strings.Builder) {
 	for _, statement := range Creations(code) {
 		all.WriteString(statement + "\n")
 		m.createsComputed = m.createsComputed || !literalCreation().MatchString(statement)
+		ofTarget := created | mustBeNew
+		if acceptsExisting().MatchString(statement) {
+			ofTarget = created
+		}
 		for word, rest := range pathsIn(statement) {
 			word, isReceiver := strings.CutSuffix(word, ".mkdir")
 			isComplete := isReceiver || pathEnd().MatchString(rest) && !furtherElement().MatchString(rest)
 			elements := strings.FieldsFunc(word, isSeparator)
 			for i, name := range elements {
-				m.isCreated[name] = m.isCreated[name] || isComplete && i == len(elements)-1
+				var role creating
+				switch isLast := i == len(elements)-1; {
+				case isLast && isComplete:
+					role = ofTarget
+				case !isComplete && (isLast || i == len(elements)-2 && !strings.HasSuffix(word, "/")):
+					role = createdIn
+				}
+				m.inCreations[name] |= role
 			}
 		}
 	}
@@ -239,18 +261,17 @@ func (m *mentions) useOf(name string) use {
 	return m.uses[name]
 }
 
-// creates reports whether a statement creates a folder with this name.
-func (m *mentions) creates(name string) bool {
+// creatingOf returns the roles of a folder's name in the statements that create folders.
+func (m *mentions) creatingOf(name string) creating {
 	if isOneWord(name) {
-		return m.isCreated[name]
+		return m.inCreations[name]
 	}
 	_, rest, found := strings.Cut(m.creations, name)
-	rest = strings.TrimPrefix(rest, "/")
-	return found && pathEnd().MatchString(rest) && !furtherElement().MatchString(rest)
-}
-
-// createsIn reports whether a statement has this name anywhere in a path that it creates.
-func (m *mentions) createsIn(name string) bool {
-	_, found := m.isCreated[name]
-	return found || !isOneWord(name) && strings.Contains(m.creations, name)
+	switch rest = strings.TrimPrefix(rest, "/"); {
+	case !found:
+		return 0
+	case pathEnd().MatchString(rest) && !furtherElement().MatchString(rest):
+		return created | mustBeNew
+	}
+	return createdIn
 }

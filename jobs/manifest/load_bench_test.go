@@ -25,7 +25,7 @@ func BenchmarkLoadShellUnits(b *testing.B) {
 				}
 				dir := b.TempDir()
 				if err := os.CopyFS(dir, fstest.MapFS{
-					"fit.py": {Data: []byte("import helper")}, "helper.py": {}, "lines.txt": {Data: lines},
+					"fit.py": {Data: []byte("import helper")}, "helper.py": {}, "lines.txt": {Data: lines}, "out/old.txt": {},
 					"run.sh": {Data: []byte(strings.Repeat("python $1 $2 | sort >> out\n", 100))},
 				}); err != nil {
 					b.Fatal(err)

@@ -18,16 +18,24 @@ func (l *loader) match(item yamlfile.Field, pattern string) []string {
 // matchShared is match for an entry of the shared inputs, which may also name empty folders.
 func (l *loader) matchShared(item yamlfile.Field, pattern string) []string {
 	found := l.find(item, pattern)
-	if found == nil {
+	if found == nil || l.hasOnlyEmptyFolders(item, found) {
 		return nil
 	}
 	for _, name := range found.emptyFolders {
-		l.emptyFolders = append(l.emptyFolders, emptyFolder{name: name, item: item, alone: len(found.files) == 0})
-	}
-	if len(found.files) == 0 && len(found.emptyFolders) > 0 {
-		return nil
+		l.emptyFolders = append(l.emptyFolders, emptyFolder{name: name, item: item})
 	}
 	return l.checkMatches(item, pattern, found)
+}
+
+// hasOnlyEmptyFolders reports whether an entry names empty folders and no file, and then records those folders.
+func (l *loader) hasOnlyEmptyFolders(item yamlfile.Field, found *globResult) bool {
+	if found == nil || len(found.files) > 0 {
+		return false
+	}
+	for _, name := range found.emptyFolders {
+		l.emptyFolders = append(l.emptyFolders, emptyFolder{name: name, item: item, alone: true})
+	}
+	return len(found.emptyFolders) > 0
 }
 
 // find expands an entry, and notes what it skips. It returns nil after a problem.

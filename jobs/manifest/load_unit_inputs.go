@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/internal/sheet"
 	"idlegrid/jobs/yamlfile"
 )
@@ -86,11 +85,12 @@ func (l *loader) resolvePath(p pathTemplate, values Values) {
 	files := []string{name}
 	switch {
 	case err != nil:
-	case !p.oneFile && l.runsNative() && l.dir.isFolder(name) && folders.IsEmpty(l.dir.root.FS(), name):
-		files, l.emptyFolders = nil, append(l.emptyFolders, emptyFolder{name: name, item: f, alone: true})
-		l.setGroup(f, name, nil)
 	case !p.oneFile && l.dir.isFolder(name):
-		files = l.match(f, name)
+		if files = nil; !l.runsNative() {
+			files = l.match(f, name)
+		} else if found := l.find(f, name); !l.hasOnlyEmptyFolders(f, found) {
+			files = l.checkMatches(f, name, found)
+		}
 		l.setGroup(f, name, files)
 	case !p.oneFile && isGlob(p.text):
 		literal := Values{} // Only the template is a pattern; values are not.

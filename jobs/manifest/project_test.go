@@ -17,7 +17,7 @@ func loadProject(t *testing.T, script, keys string) (*Spec, error) {
 	t.Helper()
 	dir, empty := t.TempDir(), &fstest.MapFile{Mode: os.ModeDir}
 	err := os.CopyFS(dir, fstest.MapFS{
-		"fit.py": {Data: []byte(script)}, "helpers.py": {}, "figures": empty, "logs/.gitkeep": {}, "out/tables": empty,
+		"fit.py": {Data: []byte(script)}, "helpers.py": {}, "figures": empty, "logs/.gitkeep": {}, "out/tables": empty, "out0/plots": empty,
 		"data/a.csv": {}, "data/B.TXT": {}, "data/.secret": {}, "data/.DS_Store": {}, "data/2020/c.tsv": {}, "more/b.csv": {},
 	})
 	if err != nil {
@@ -39,6 +39,7 @@ func TestProjectFoldersImportsAndFeatures(t *testing.T) {
 		"mkdir of other names":   {script: "system('mkdir blogs logs2 logs/a')", folders: "figures logs", features: "folders"},
 		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables", features: "folders"},
 		"an input":               {keys: "inputs: out", folders: "figures logs out/tables", features: "folders"},
+		"an input of a unit":     {keys: "inputs: 'out${unit}'", folders: "figures logs out0/plots", features: "folders roles"},
 		"named":                  {keys: "folders: [more, new/a]", folders: "figures logs more new/a", features: "folders"},
 		"an import":              {script: "import helpers", folders: "figures logs", imports: "helpers.py", features: "imports"},
 		"an import in inputs":    {script: "import helpers", keys: "inputs: helpers.py", folders: "figures logs"},

@@ -36,6 +36,7 @@ class Function:
     settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
     user_files: dict[str, list[Attachment]]  # of all its calls, by the reason for which they are sent
     chosen: list[Attachment]  # those that the user has put in inputs= or passed as arguments; this package has added the others
+    folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
     failures: Failures = field(default_factory=Failures)
 

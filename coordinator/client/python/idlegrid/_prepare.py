@@ -87,6 +87,7 @@ class Preparer:
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state,
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments)])),
+            folder_names=tuple(folder.name for folder in folders),
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),

@@ -30,7 +30,7 @@ class _File(TypedDict):
     bytes: int
     reason: str
     named: bool
-    source: str  # its real path; empty if wheels= or allow= covers it. gridctl ignores this field.
+    source: str  # its real path; empty if wheels= or allow= covers it. gridctl searches a shell script there for passwords.
 
 
 # Files by the current folder and their name on the PCs.
@@ -59,10 +59,11 @@ class Sent:
         self._packages = {(str(wheel.parent), wheel.name): _File(
             path=wheel.name, bytes=wheel.stat().st_size, reason="matches wheels=", named=os.path.realpath(wheel) in self._named, source="",
         ) for wheel in wheels}
-        self._lock = threading.Lock()  # guards changes and copies of the three fields below
+        self._lock = threading.Lock()  # guards changes and copies of the four fields below
         self._files: _Files = {}
         self._unasked: weakref.WeakKeyDictionary[Function, _Files] = weakref.WeakKeyDictionary()  # see add
         self._unasked_packages: _Files = {}
+        self._folders: set[str] = set()  # those of which only the name is sent
         self._refused: set[str] = set()  # the warnings to which the user has said no
         self._checked_files: int | None = None
         self._announced_files = 0
@@ -83,6 +84,7 @@ class Sent:
             self._confirm(files, function)
         with self._lock:
             self._files.update(files)
+            self._folders.update(function.folder_names)
             if not ask:
                 self._unasked[function] = files
 
@@ -153,11 +155,12 @@ class Sent:
             half = len(files) // 2
             yield from itertools.chain(self._private_among(files[:half]), self._private_among(files[half:])) if half else files
 
-    def _describe(self, files: Iterable[_File], scratch_name: str) -> Event:
-        """Return gridctl's description of some files."""
+    def _describe(self, files: Iterable[_File], scratch_name: str, folders: Iterable[str] = ()) -> Event:
+        """Return gridctl's description of some files and folders."""
         newest_first = list(files)[::-1]  # A warning lists only the first ones, which must include the new ones.
         path = self._server.scratch / scratch_name
-        path.write_text(json.dumps({"files": newest_first, "variables": self._variables, "group": self._destination.group}), encoding="ascii")
+        job = {"files": newest_first, "folders": sorted(folders), "variables": self._variables, "group": self._destination.group}
+        path.write_text(json.dumps(job), encoding="ascii")
         return self._server.ask("describe", path=str(path))
 
     def report(self) -> None:
@@ -168,10 +171,10 @@ class Sent:
         with self._lock:
             if self._checked_files == len(self._files):
                 return
-            files = dict(self._files)
+            files, folders = dict(self._files), set(self._folders)
         if not self._server.supports("describe"):
             return self._progress.note(warning("this gridctl cannot say which files are sent, or warn of private ones", "upgrade it"))
-        description = self._describe(files.values(), "sent.json")
+        description = self._describe(files.values(), "sent.json", folders)
         if description["warning"]:
             self._progress.note(warning(description["warning"], PRIVATE_HINT))
         self._checked_files, names = len(files), sorted(description["names"])

@@ -82,6 +82,11 @@ class Consent(GridTest):
     def test_a_package_that_is_installed_in_the_current_folder(self) -> None:
         self.assert_needs({"inputs": [".venv/site-packages/vault/token.txt"]}, self.installed(".venv/site-packages"))
 
+    def test_a_shell_script_with_a_password(self) -> None:
+        self.write("site.sh", "DB_PASSWORD=hunter2")
+        f = self.cell("import pathlib\nS = pathlib.Path('site.sh')\ndef f(): return S.read_text()[12:]")["f"]
+        self.assert_needs({"inputs": ["site.sh"]}, f)
+
     def test_a_companion(self) -> None:
         self.write("secret.db", "")
         self.write("secret.db-wal", "hunter2")

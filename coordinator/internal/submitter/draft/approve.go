@@ -20,10 +20,16 @@ type Ask func(question string, unasked bool) (bool, error)
 
 // Approve decides whether the result of Contents may be uploaded, and warns about it. ask is optional.
 func (d *Draft) Approve(contents sent.Job, notify func(notice.Notice), ask Ask) (err error) {
-	if !d.Warn(contents, notify) {
+	added := privateAdded(contents)
+	warn := func(n notice.Notice) {
+		if len(added) > 0 { // The question or the refusal follows.
+			n.Hint = ""
+		}
+		notify(n)
+	}
+	if !d.Warn(contents, warn) {
 		return nil
 	}
-	added := privateAdded(contents)
 	agreed := len(added) == 0
 	if ask != nil {
 		if agreed, err = ask("send the job with these files?", agreed); err != nil {

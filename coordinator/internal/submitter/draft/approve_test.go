@@ -65,6 +65,13 @@ func TestSourcedScriptsThatLookPrivate(t *testing.T) {
 	}
 }
 
+func TestScriptThatALoopSources(t *testing.T) {
+	inFolderWith(t, map[string]string{"run.sh": `for f in conf/*.sh; do . "$f"; done`, "conf/db.sh": "DB_PASSWORD=x"})
+	if got := verdict(prepared(t, ofYAML("command: sh run.sh\ninputs: conf"))); got != "warned" {
+		t.Error(got)
+	}
+}
+
 func TestOtherAddedFilesThatLookPrivate(t *testing.T) {
 	inFolderWith(t, map[string]string{"fit.py": "import credentials", "credentials.py": "", "secret.db": "", "secret.db-wal": ""})
 	d := prepared(t, ofYAML("command: python fit.py\ninputs: secret.db\ngroup: hr"))

@@ -10,7 +10,7 @@
 //
 // # Private files
 //
-// A file looks private by the rules of package sent: by its name or, if it is a shell script that the job runs or sources, by its text.
+// A file looks private by the rules of package sent: by its name or, if it is a shell script, by its text.
 // Its Origin then decides. A Named file is sent. A Matched one is sent after a warning, unless the user says no. An Added one is sent
 // only if the user says yes. Draft.Approve applies that before every upload.
 package draft

@@ -2,6 +2,8 @@ package draft
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -42,18 +44,37 @@ func (d *Draft) listEntries(withUnsent bool) error {
 	return err
 }
 
-// findCredentials examines each shell script that the job runs or sources, however it has joined the job. One that cannot be read
-// counts as private.
+// findCredentials examines each script that the job runs or sources, however it has joined the job. It also examines the other files
+// that are named like shell scripts, because a loop or another program may source them.
 func (d *Draft) findCredentials() {
 	d.hasCredentials = map[string]bool{}
-	for _, c := range d.Spec.Followed().Calls {
-		if _, isKnown := d.hasCredentials[c.Script]; isKnown || c.Script == "" || c.Language == "" {
-			continue
+	examine := func(name string) {
+		if _, isKnown := d.hasCredentials[name]; !isKnown {
+			d.hasCredentials[name] = HasCredentials(filepath.Join(d.Spec.Dir, filepath.FromSlash(name)))
 		}
-		text, err := readHead(filepath.Join(d.Spec.Dir, filepath.FromSlash(c.Script)))
-		language := calls.LanguageOfFile(c.Script, text)
-		d.hasCredentials[c.Script] = err != nil || (language == "" || language == calls.Shell) && sent.MayHoldCredentials(text)
 	}
+	for _, c := range d.Spec.Followed().Calls {
+		if c.Script != "" && c.Language != "" {
+			examine(c.Script)
+		}
+	}
+	for _, names := range [][]string{d.Spec.Inputs, d.Spec.UnitInputs} {
+		for _, name := range names {
+			if calls.LanguageOfFile(name, "") == calls.Shell {
+				examine(name)
+			}
+		}
+	}
+}
+
+// HasCredentials reports whether a script is for a shell and seems to contain a password. One that exists, but cannot be read, counts too.
+func HasCredentials(script string) bool {
+	text, err := readHead(script)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist) // The block of a split file has no file of its own.
+	}
+	language := calls.LanguageOfFile(script, text)
+	return (language == "" || language == calls.Shell) && sent.MayHoldCredentials(text)
 }
 
 // sentEntries lists what leaves this computer with a build of the job; see manifest.Spec.Sources.

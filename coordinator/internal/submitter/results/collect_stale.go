@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/folders"
 )
 
 // earlierFile is a file that an earlier Collect wrote.
@@ -36,7 +38,7 @@ func (c *collection) findEarlier(key string) *earlierFile {
 
 // handleStale removes or reports the earlier files that the current results lack.
 func (c *collection) handleStale() error {
-	folders := map[string]bool{} // from which files were removed
+	emptied := map[string]bool{} // the folders from which files were removed
 	isSkipped := c.skippedFolders()
 	for i := range c.earlier {
 		old := &c.earlier[i]
@@ -50,13 +52,13 @@ func (c *collection) handleStale() error {
 			if err := c.target.remove(old.path); err != nil {
 				return fmt.Errorf("remove the earlier file %.200q: %w", old.path, err)
 			}
-			old.gone, folders[path.Dir(old.path)] = true, true
+			old.gone, emptied[path.Dir(old.path)] = true, true
 			c.result.Removed++
 		} else if !old.gone {
 			c.result.Stale = append(c.result.Stale, old.path)
 		}
 	}
-	return c.removeEmptied(slices.Sorted(maps.Keys(folders)))
+	return c.removeEmptied(slices.Sorted(maps.Keys(emptied)))
 }
 
 // skippedFolders returns a function that reports whether a path is in one of the units' Folders into which no unit has written.
@@ -96,10 +98,12 @@ func (c *collection) checkStale(old *earlierFile) error {
 	return nil
 }
 
-// removeEmptied removes those of the folders and their parents that are empty and that no current file needs.
-func (c *collection) removeEmptied(folders []string) error {
-	for _, folder := range folders {
-		for ; folder != "." && c.files.below(c.from.pathKey(folder)) == nil; folder = path.Dir(folder) {
+// removeEmptied removes those of the folders and their parents that are empty and that no current file needs. An empty folder that the
+// user had made stays, because a script may need it.
+func (c *collection) removeEmptied(emptied []string) error {
+	deliveries := c.options.Written.Deliveries(c.target.dir)
+	for _, folder := range emptied {
+		for ; folder != "." && c.files.below(c.from.pathKey(folder)) == nil && deliveries.Of(folder).Effect != folders.Filled; folder = path.Dir(folder) {
 			empty, err := c.target.isEmptyFolder(folder)
 			if empty {
 				err = c.target.remove(folder)

@@ -48,6 +48,10 @@ func TestCollectRecordsItsEffectsOnFolders(t *testing.T) {
 
 func TestReplaceKeepsTheFilesOfAFolderThatAUnitHasSkipped(t *testing.T) {
 	project, dir, written := t.TempDir(), t.TempDir(), Written{Dir: t.TempDir()}
+	mine := filepath.Join(project, "runs", "c")
+	if err := os.MkdirAll(mine, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	var got Collected
 	for run, files := range [][]record.File{{{Path: "runs/a/x"}, {Path: "runs/b/old"}, {Path: "runs/c/x"}}, {{Path: "runs/b/new"}}} {
 		from, err := Open(dir, Job{ID: jobs.Digest{byte(run)}, Name: "j", Units: 1, Local: true, Replace: true})
@@ -62,5 +66,8 @@ func TestReplaceKeepsTheFilesOfAFolderThatAUnitHasSkipped(t *testing.T) {
 	}
 	if got.Removed != 2 || !slices.Equal(got.Stale, []string{"runs/a/x"}) {
 		t.Errorf("got %+v", got)
+	}
+	if entries, err := os.ReadDir(mine); err != nil || len(entries) > 0 {
+		t.Errorf("the user's folder has %v: %v", entries, err)
 	}
 }

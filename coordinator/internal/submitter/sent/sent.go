@@ -24,6 +24,8 @@ type File struct {
 	Reason string `json:"reason"` // a phrase such as "matches data/*.csv"
 	// Named is set if the user has written the name of this very file, and not only its folder or a glob.
 	Named bool `json:"named"`
+	// Source is the absolute path of a client's file. It is optional.
+	Source string `json:"source,omitempty"`
 	// Added is set if the user has not even written its folder or a glob.
 	Added bool `json:"-"`
 	// MayBePrivate is set if the file looks private for another reason than its name.

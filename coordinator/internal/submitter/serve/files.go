@@ -5,10 +5,12 @@ import (
 	"errors"
 	"os"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 
@@ -29,6 +31,9 @@ func (h *handle) answer() (any, error) {
 	case requestDescribe:
 		var j sent.Job
 		err := readDescription(h.Path, &j)
+		for i, f := range j.Files {
+			j.Files[i].MayBePrivate = f.Source != "" && calls.LanguageOfFile(f.Path, "") == calls.Shell && draft.HasCredentials(f.Source)
+		}
 		return describeEvent{start, sent.Describe(j)}, err
 	default:
 		withheld, err := h.collect()
