@@ -194,23 +194,27 @@ func mayBeIncomplete(word, rest string) bool {
 	return !strings.HasSuffix(word, "/") && (path.Ext(word) == "" || strings.IndexAny(rest[:min(len(rest), 1)], "${%*?") == 0)
 }
 
-// addValue records a value as one path, and its words too, because it may be a command.
+// addValue records the words of a value, because it may be a command, and the value as one path.
 func (m *mentions) addValue(value string) {
-	m.addCompletePath(value)
+	isOnePath := false
 	for word := range pathsIn(value) {
-		if word != value {
-			m.addCompletePath(word)
-		}
+		m.addCompletePath(word)
+		isOnePath = word == value
+	}
+	if !isOnePath && !strings.ContainsAny(value, "|<>;") {
+		m.addCompletePath(value)
 	}
 }
 
 func (m *mentions) addCompletePath(text string) {
-	last := ""
-	for last = range strings.FieldsFuncSeq(text, isSeparator) {
-		m.uses[last] |= inValue
+	last := inValue
+	if m.hasScripts || strings.ContainsAny(text, `/\`) {
+		last |= whole
 	}
-	if m.hasScripts || last != text {
-		m.uses[last] |= whole
+	for text, u := strings.TrimRight(text, `/\`), last; text != ""; u = inValue {
+		start := strings.LastIndexFunc(text, isSeparator) + 1
+		m.uses[text[start:]] |= u
+		text = text[:max(start-1, 0)]
 	}
 }
 

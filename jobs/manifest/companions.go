@@ -55,6 +55,12 @@ func Companions(fsys fs.FS, files []string) map[string][]string {
 	for _, rule := range companionRules() {
 		f.add(rule)
 	}
+	const fewFiles = 32
+	if len(files) <= fewFiles {
+		for _, file := range files {
+			f.stems = append(f.stems, strings.ToLower(withoutExtension(path.Base(file))))
+		}
+	}
 	found := map[string][]string{}
 	for _, file := range files {
 		if companions := f.find(file); len(companions) > 0 {
@@ -68,6 +74,8 @@ type companionFinder struct {
 	fsys    fs.FS
 	rules   map[string][]companionRule // by extension; "*" has those for any
 	endings map[string]bool            // the results of lastEnding for all possible companions
+	// stems has the starts of all possible companions, if there are few. They spare a small job the work on a large folder.
+	stems []string
 	// folders has each folder's possible companions, by their lower-case names.
 	folders map[string]map[string][]string
 }
@@ -119,7 +127,10 @@ func (f *companionFinder) candidatesIn(dir string) map[string][]string {
 	if known {
 		return candidates
 	}
-	isCandidate := func(name string) bool { return f.endings[lastEnding(strings.ToLower(name))] }
+	isCandidate := func(name string) bool {
+		name = strings.ToLower(name)
+		return (f.stems == nil || slices.ContainsFunc(f.stems, func(stem string) bool { return strings.HasPrefix(name, stem) })) && f.endings[lastEnding(name)]
+	}
 	entries := slices.DeleteFunc(folders.List(f.fsys, dir, 0), func(e fs.DirEntry) bool { return e.IsDir() || !isCandidate(e.Name()) })
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, e := range entries {

@@ -62,9 +62,12 @@ func (o Options) Define(d *Definition, name, dir string) (*Spec, error) {
 // YAML returns the job.yaml that Read turns into the same job as Define.
 func (d *Definition) YAML() ([]byte, error) {
 	var text bytes.Buffer
+	const hint = "write a job.yaml with units: {lines: FILE} or {table: FILE}"
 	if writeKeys(&text, d.keys(), "", ""); text.Len() > maxFile {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the job takes more than 1 MiB, which is the limit of a job.yaml"),
-			"write a job.yaml with units: {lines: FILE} or {table: FILE}")
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the job cannot be saved: a job.yaml may have 1 MiB"), hint)
+	}
+	if _, problem := yamlfile.Parse(text.Bytes(), "a job.yaml"); problem != nil { // It also bounds the items of lists.
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the job cannot be saved: its job.yaml %s", problem.Message), hint)
 	}
 	return text.Bytes(), nil
 }

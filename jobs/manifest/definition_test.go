@@ -43,8 +43,9 @@ func TestProblemsOfADefinitionHaveNoLine(t *testing.T) {
 	if _, err := (Options{}).Define(d, "the command", t.TempDir()); err == nil || !strings.HasPrefix(err.Error(), `the command: inputs[0]: "absent" does not exist`) {
 		t.Error(err)
 	}
-	d.Command = []string{strings.Repeat("x", maxFile)}
-	if _, err := d.YAML(); err == nil {
-		t.Error("a job.yaml that cannot be read is written")
+	for _, d.Command = range [][]string{{strings.Repeat("x", maxFile)}, make([]string, 30_000)} {
+		if _, err := d.YAML(); err == nil {
+			t.Errorf("%d words give a job.yaml that cannot be read", len(d.Command))
+		}
 	}
 }
