@@ -51,6 +51,7 @@ func TestSelect(t *testing.T) {
 		"a variable":                {code: `hr = figures = 1`},
 		"a variable in a path":      {shell: "echo $hr/x ${res}", code: `f"{figures}/x"`},
 		"a number":                  {shell: "mkdir 1/$2; exit 2", want: "1"},
+		"a default":                 {shell: "OUT=${2:-res}", want: "res/a|res/b"},
 		"a comment":                 {shell: "true # see hr and figures/"},
 		"a part of a word":          {shell: "thread figures2 my"},
 		"a nested folder":           {shell: "echo >res/a/$1.txt", want: "res/a"},

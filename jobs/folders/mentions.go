@@ -152,11 +152,13 @@ func (m *mentions) addShell(text string, list calls.List) {
 // addPaths records the elements of the paths in a text. Without anyWord, only those with a slash count.
 func (m *mentions) addPaths(text string, anyWord bool) {
 	for word, rest := range pathsIn(text) {
-		if !strings.Contains(word, "/") && (!anyWord || strings.Trim(word, "0123456789") == "") {
+		if !strings.Contains(word, "/") && (!anyWord || strings.Trim(word, "-0123456789") == "") {
 			continue
 		}
 		if before := text[:len(text)-len(rest)-len(word)]; strings.HasSuffix(before, "$") || strings.HasSuffix(before, "{") && strings.HasPrefix(rest, "}") {
 			word = strings.TrimLeftFunc(word, isInName) // It starts with the name of a variable.
+		} else if strings.HasSuffix(before, ":") && strings.HasPrefix(word, "-") { // The default in ${OUT:-res} may start a path.
+			word = word[1:] + "/"
 		}
 		elements, isPath := strings.FieldsFunc(word, isSeparator), strings.ContainsFunc(word, isSeparator)
 		for i, name := range elements {

@@ -52,7 +52,7 @@ func (l *loader) find(item yamlfile.Field, pattern string) *globResult {
 		return nil
 	}
 	l.spec.Results = append(l.spec.Results, found.results...)
-	if len(found.files) > 0 {
+	if len(found.files)+len(found.emptyFolders) > 0 {
 		l.noteSkipped(item, found.links, "** does not follow links to folders: name the link")
 		l.noteSkipped(item, found.outside, "a link that leaves the job's folder needs --allow")
 		l.noteSkipped(item, slices.DeleteFunc(found.hidden, isClutter), "a name that starts with a dot needs a pattern that does")

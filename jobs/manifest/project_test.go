@@ -86,6 +86,22 @@ func TestSkippedInputsAreNoted(t *testing.T) {
 	}
 }
 
+func TestLinkBesideOnlyEmptyFoldersIsNoted(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"d0/out": {Mode: os.ModeDir}, "shared/a": {}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("../shared", filepath.Join(dir, "d0", "data")); err != nil {
+		t.Skip("no symbolic links here:", err)
+	}
+	for _, entry := range []string{"d0", "'d${unit}'"} {
+		spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: ls\ninputs: "+entry), "job.yaml", dir, nil)
+		if err != nil || !strings.Contains(strings.Join(spec.Notes, ""), "skips d0/data") {
+			t.Errorf("%s: %+v, %v", entry, spec, err)
+		}
+	}
+}
+
 func TestHintFitsWhyNothingMatches(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"data/*.tsv":       "data/2020/c.tsv is in another folder",

@@ -26,7 +26,7 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 func (d *Draft) listEntries(withUnsent bool) error {
 	d.findCredentials()
 	if d.Entries = d.sentEntries(nil); d.line != nil {
-		d.line.unnameAdded(d.hasCredentials)
+		d.line.unnameAdded(slices.DeleteFunc(calledScripts(d.Spec), func(name string) bool { return !d.hasCredentials[name] }))
 		if err := d.line.checkPackageInputs(d.Entries); err != nil {
 			return err
 		}
@@ -53,10 +53,8 @@ func (d *Draft) findCredentials() {
 			d.hasCredentials[name] = HasCredentials(filepath.Join(d.Spec.Dir, filepath.FromSlash(name)))
 		}
 	}
-	for _, c := range d.Spec.Followed().Calls {
-		if c.Script != "" && c.Language != "" {
-			examine(c.Script)
-		}
+	for _, name := range calledScripts(d.Spec) {
+		examine(name)
 	}
 	for _, names := range [][]string{d.Spec.Inputs, d.Spec.UnitInputs} {
 		for _, name := range names {

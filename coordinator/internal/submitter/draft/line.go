@@ -99,12 +99,12 @@ func (l *Line) complete(spec *manifest.Spec) {
 	}
 }
 
-// unnameAdded removes from the definition's inputs the private scripts that only a function names. A saved job would count them as named.
-// It still finds them, because it runs them.
-func (l *Line) unnameAdded(hasCredentials map[string]bool) {
+// unnameAdded removes from the definition's inputs those of some private scripts that only a function names. A saved job would count
+// them as named. The job must run them, so that it still finds them.
+func (l *Line) unnameAdded(private []string) {
 	l.Definition.Inputs = slices.DeleteFunc(l.Definition.Inputs, func(name string) bool {
 		cause, isKnown := l.Causes[name]
-		return isKnown && cause.Origin == Added && hasCredentials[name]
+		return isKnown && cause.Origin == Added && slices.Contains(private, name)
 	})
 }
 

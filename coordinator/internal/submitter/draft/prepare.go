@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/workbook"
 	"idlegrid/jobs"
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -101,6 +102,7 @@ func (d *Draft) load(source Source, o *Options) error {
 		return err
 	}
 	deliveries := results.UserWritten().Deliveries(filepath.Dir(source.Path))
+	var marks []string
 	options := manifest.Options{
 		ReadWorkbook: workbook.Read, Allow: o.Allow, GridLimits: true,
 		Check: func(name string, wasm []byte) (err error) {
@@ -108,7 +110,10 @@ func (d *Draft) load(source Source, o *Options) error {
 			return err
 		},
 		DeliveryOf: func(job *manifest.Spec, folder string) folders.Delivery {
-			return deliveries.Of(folder).For(marksOf(job))
+			if marks == nil {
+				marks = marksOf(job)
+			}
+			return deliveries.Of(folder).For(marks)
 		},
 	}
 	switch {
@@ -134,16 +139,31 @@ func (d *Draft) load(source Source, o *Options) error {
 	return d.checkLimits()
 }
 
-// marksOf returns the value for results.CollectOptions.Marks: a job's command, its first script, and the name that its user has chosen.
+// marksOf returns the value for results.CollectOptions.Marks: a job's command, its scripts, and the name that its user has chosen. A list
+// of commands has the same command as every other list, so its calls stand in.
 func marksOf(job *manifest.Spec) []string {
-	marks := []string{jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()[:16]}
-	if i := slices.IndexFunc(job.Calls, func(c manifest.Call) bool { return c.Script != "" }); i >= 0 {
-		marks = append(marks, "script "+job.Calls[i].Script)
+	checksum := func(texts any) string { return jobs.DigestOf(fmt.Appendf(nil, "%q", texts)).String()[:16] }
+	marks := []string{checksum(job.Job.Args)}
+	if i := calls.ShellCodeIndex(job.Job.Args); i >= 0 && onePlaceholder.MatchString(job.Job.Args[i]) {
+		marks[0] = checksum(job.Calls)
+	}
+	if scripts := calledScripts(job); len(scripts) > 0 {
+		marks = append(marks, checksum(scripts))
 	}
 	if job.Job.Name != DefaultLineName {
 		marks = append(marks, "name "+job.Job.Name)
 	}
 	return marks
+}
+
+// calledScripts returns the scripts that a job runs or sources, sorted.
+func calledScripts(job *manifest.Spec) (scripts []string) {
+	for _, c := range job.Followed().Calls {
+		if c.Script != "" && c.Language != "" {
+			scripts = append(scripts, c.Script)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(scripts)))
 }
 
 // checkLimits finds the problems that package manifest cannot know.

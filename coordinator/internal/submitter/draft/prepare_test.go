@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
 
@@ -49,5 +51,25 @@ func TestRisksOfCPrograms(t *testing.T) {
 	m.Features = nil
 	if without, _ := m.Identity(); with != without {
 		t.Error("the feature changes the job's random seeds")
+	}
+}
+
+func TestMarksTellTheStepsOfAPipelineApart(t *testing.T) {
+	inFolderWith(t, map[string]string{"env.sh": "", "one.sh": "", "two.sh": "", "one.txt": "sh one.sh", "two.txt": "sh two.sh"})
+	marks := func(keys string) []string {
+		return prepared(t, Source{Path: Stdin, Stdin: strings.NewReader("name: parallel\n" + keys)}).Review.Marks
+	}
+	for _, c := range []struct {
+		first, second string
+		isSame        bool
+	}{
+		{"units: 1\ncommand: sh one.sh", "units: 2\ncommand: bash one.sh --fast", true},
+		{"units: 1\ncommand: sh -c '. ./env.sh; sh one.sh'", "units: 1\ncommand: sh -c '. ./env.sh; sh two.sh'", false},
+		{"units: {lines: one.txt}\ncommand: sh -c ${line}", "units: {lines: two.txt}\ncommand: sh -c ${line}", false},
+	} {
+		delivered := results.Delivery{Effect: folders.Created, Marks: marks(c.first)}
+		if isSame := delivered.For(marks(c.second)) == folders.Created; isSame != c.isSame {
+			t.Errorf("%+v", c)
+		}
 	}
 }

@@ -26,7 +26,7 @@ type CollectOptions struct {
 	// Marks identify the job in the record of the folders that it creates. Two jobs that share a mark count as the same.
 	Marks []string
 	// Folders are those that the units got without their files. A unit may skip its work if its folder exists, so Replace keeps the stale
-	// files of such a folder if it gets no new one.
+	// files of such a folder if it gets no new one, unless the folder is known to be older than they are.
 	Folders []string
 	// Table is the file of a table that no result may overwrite. It is optional.
 	Table string
@@ -62,7 +62,7 @@ type Collected struct {
 // An error means that this machine failed; the result then describes the work done until that point.
 //
 // A file is stale if an earlier Collect from the same results folder wrote it and the current results lack it. Replace removes
-// stale files unless the user has changed them, or they had overwritten one of the user's files.
+// stale files unless the user has changed them, or they had overwritten one of the user's files; see also Folders.
 func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	files, err := f.listUnitFiles(o.Except)
 	if err != nil {
@@ -88,7 +88,7 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	slices.Sort(c.result.Stale)
 	slices.SortFunc(c.result.Withheld, func(a, b Withheld) int { return strings.Compare(a.Path, b.Path) })
 	// The files that were written before a failure are recorded too.
-	if err = errors.Join(err, o.Written.recordDeliveries(target, o.Marks)); !o.Temporary {
+	if err = errors.Join(err, o.Written.recordDeliveries(target, &o)); !o.Temporary {
 		err = errors.Join(err, o.Written.recordCollected(f.dir, target.dir, c.written))
 	}
 	return c.result, err
