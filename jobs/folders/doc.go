@@ -28,7 +28,7 @@
 //   - An earlier run of the same job has created it. That does not apply to a folder at the top whose name the code contains, unless
 //     such a statement may mean it.
 //
-// Job.Named, TopLevel and Job.RunsPartlyAtHome make exceptions to all three. A mentioned folder that stays absent still has its
+// Job.Named, TopLevel and Job.RunsPartlyAtHome make exceptions to all three. If the code names a folder that stays absent, it still has its
 // subfolders examined, and exists if one of those does.
 //
 // # Limits

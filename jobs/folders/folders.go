@@ -122,6 +122,7 @@ func Select(j Job) Selection {
 		}
 	}
 	s.fit()
+	s.Listed = slices.Compact(slices.Sorted(slices.Values(s.Listed)))
 	return s.Selection
 }
 
@@ -168,7 +169,7 @@ func (s *selector) visit(parent candidate) {
 		case !ok:
 		case !s.staysAbsent(c):
 			s.add(c)
-		case c.Reason == Mentioned: // After mkdir -p res, a script may still expect the subfolders of res.
+		case c.isInCode: // After mkdir -p res, a script may still expect the subfolders of res.
 			s.queue = append(s.queue, c)
 		}
 	}

@@ -90,6 +90,7 @@ func TestSelect(t *testing.T) {
 		"a mkdir in a loop":               {shell: "for k in a; do mkdir res/$k; done", want: "res/b"},
 		"mkdir -p of the parent":          {shell: "mkdir -p res res/logs; echo >res/$1/x", want: "res/a|res/b"},
 		"the same with exist_ok":          {code: `os.makedirs("res", exist_ok=True); run(f"echo >'res/{n}/x y/o'")`, want: "res/a|res/b"},
+		"a computed mkdir of a value":     {shell: "mkdir $1/x", values: "hr/smith/cv.txt|res", created: "res"},
 		"a mkdir that was removed":        {shell: "echo >figures/$1", created: "figures", want: "figures"},
 		"created in another way":          {shell: "cp -r x res/$1", created: "res/a", want: "res/b"},
 		"mkdir in a value":                {values: "mkdir figures && touch figures/x"},
