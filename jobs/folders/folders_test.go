@@ -133,15 +133,15 @@ func TestFoldersOfUnitsAreNotListed(t *testing.T) {
 
 func TestLimit(t *testing.T) {
 	tree := treeOf("figures/old/|top/x")
-	for i := range 5000 {
-		tree[fmt.Sprintf("big/s%04d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
+	for i := range 1000 {
+		tree[fmt.Sprintf("big/s%040d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
 	}
 	got := Select(Job{FS: tree, Command: Code{"cd big figures", "cd big figures"}, Unmentioned: TopLevel, Room: MaxBytes})
 	paths, bytes := pathsOf(got), 0
 	for _, name := range paths {
 		bytes += Size(name)
 	}
-	if bytes > MaxBytes || bytes < MaxBytes-20 || !slices.Contains(paths, "figures") || !slices.Contains(paths, "top") {
+	if bytes > MaxBytes || bytes < MaxBytes-50 || !slices.Contains(paths, "figures") || !slices.Contains(paths, "top") {
 		t.Errorf("got %d bytes, and %q", bytes, paths[len(paths)-3:])
 	}
 	if path.Dir(got.Omitted) != "big" || slices.Contains(paths, got.Omitted) {

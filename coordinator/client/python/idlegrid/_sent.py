@@ -174,6 +174,8 @@ class Sent:
             files, folders = dict(self._files), set(self._folders)
         if not self._server.supports("describe"):
             return self._progress.note(warning("this gridctl cannot say which files are sent, or warn of private ones", "upgrade it"))
+        if folders:  # The summary counts only those without a sent file.
+            folders -= {parent.as_posix() for file in files.values() for parent in Path(file["path"]).parents}
         description = self._describe(files.values(), "sent.json", folders)
         if description["warning"]:
             self._progress.note(warning(description["warning"], PRIVATE_HINT))

@@ -39,6 +39,10 @@ class Announcements(GridTest):
         for text in ["shop/credentials.json (part of an imported package)", "data/private/pay.csv (in the folder data)", "token.json (an argument"]:
             self.assertIn(text, lines[0])
 
+    def test_folder_names_are_counted(self) -> None:
+        self.write("out/old.txt", "")
+        self.assertIn("no files, and 1 folder name, ", self.messages(str, "wc >out/a.txt")[0])
+
     def test_a_loop_repeats_the_summary_only_for_news(self):
         names = [self.write(f"many/{n}.txt", "").relative_to(self.project).as_posix() for n in range(5)]
         lines = self.messages(str, *names, Path("data/a.csv"))
