@@ -93,12 +93,14 @@ func (g *grid) runMarked(t *testing.T, random *rand.Rand, line string) markedRun
 	}
 	var stderr strings.Builder
 	cmd := exec.CommandContext(g.ctx, "bash", "-c", exports+"\n"+markedShell+command)
-	if cmd.Dir, cmd.Stderr = dir, &stderr; cmd.Run() != nil {
-		t.Errorf("%s failed:\n%s", r.line, &stderr)
+	if cmd.Dir, cmd.Stderr = dir, &stderr; (cmd.Run() != nil) != r.mustBeRefused() {
+		t.Errorf("%s: %s\n%s", r.line, cmd.ProcessState, &stderr)
 	}
 	r.stderr = stderr.String()
 	return r
 }
+
+func (r markedRun) mustBeRefused() bool { return slices.Contains(r.expected, "REFUSED") }
 
 // check compares the marks that have reached the grid with the expected ones, and with the run's messages.
 func (r markedRun) check(found map[string]bool) (problems []string) {
@@ -124,7 +126,10 @@ func (r markedRun) check(found map[string]bool) (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s has a warning: %t", thing, !needsWarning))
 		}
 	}
-	if summary == "" || anyMark.MatchString(r.stderr) {
+	if r.mustBeRefused() && !strings.Contains(r.stderr, "may be private") {
+		problems = append(problems, "the refusal lacks its reason")
+	}
+	if (summary == "") != r.mustBeRefused() || anyMark.MatchString(r.stderr) {
 		problems = append(problems, "the messages lack a summary, or show a mark")
 	}
 	if strings.HasPrefix(r.line, "parallel") && warnings == "" && ownLines(r.stderr) > 4 {
