@@ -33,6 +33,7 @@
 //
 // # Limits
 //
-// The names may take MaxBytes. Mentioned folders come first, then those of Job.Unmentioned, and then subfolders, the shallowest first. A
-// folder counts as empty if it has fewer than eight entries, all of them hidden.
+// The names may take MaxBytes. Mentioned folders come first, then those of Job.Unmentioned, and then subfolders, the shallowest first. The
+// search for subfolders ends at four times that size. A folder counts as empty if it has fewer than eight entries, each of them hidden or
+// __pycache__.
 package folders

@@ -8,7 +8,7 @@ import (
 )
 
 // List returns a folder's entries in any order, or at most limit of them if that is positive. An unreadable folder has none: the job
-// may lie beside folders of other users.
+// may be stored beside folders of other users.
 func List(fsys fs.FS, dir string, limit int) (entries []fs.DirEntry) {
 	f, err := fsys.Open(dir)
 	if err != nil {

@@ -109,9 +109,7 @@ func (l *loader) foldersWithInputs() map[string]bool {
 	found := map[string]bool{}
 	for _, names := range []func(func(string) bool){maps.Keys(l.shared), maps.Keys(l.perUnit)} {
 		for name := range names {
-			for end := strings.LastIndexByte(name, '/'); end > 0 && !found[name[:end]]; end = strings.LastIndexByte(name[:end], '/') {
-				found[name[:end]] = true
-			}
+			folders.AddWithParents(found, name[:max(strings.LastIndexByte(name, '/'), 0)]) // This is faster than path.Dir.
 		}
 	}
 	return found

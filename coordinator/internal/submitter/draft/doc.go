@@ -1,16 +1,16 @@
-// Package draft decides what goes with a job. Prepare turns a job.yaml, or the Line of gridctl parallel, into a Draft. gridctl and both
-// clients call it, and their summaries, questions and warnings only read the result.
+// Package draft selects the files, folders, variables and packages of a job. Prepare turns a job.yaml, or the Line of gridctl parallel, into
+// a Draft. gridctl and both clients call it, and their summaries, questions and warnings only read the result.
 //
 // Prepare takes these steps:
 //
 //  1. Package manifest checks the job, follows its command once, and finds its files. Package folders selects its folders.
 //  2. A Line gets the packages of its project, and those that package software chooses.
-//  3. The files, folders and variables become entries. Package unsent adds an entry for each thing that the units will lack.
+//  3. The files, folders and variables become entries. Package unsent adds an entry for each file or variable that the units will lack.
 //  4. The packages are solved.
 //
 // # Private files
 //
 // A file looks private by the rules of package sent: by its name or, if it is a shell script, by its text.
-// Its Origin then decides. A Named file is sent. A Matched one is sent after a warning, unless the user says no. An Added one is sent
-// only if the user says yes. Draft.Approve applies that before every upload.
+// Its Origin then decides. A Named file is sent. A Matched one is sent after a warning, unless the user declines. An Added one is sent
+// only if the user agrees. Draft.Approve applies that before every upload.
 package draft

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/submitter/winpath"
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
 
@@ -24,9 +25,10 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 
 // listEntries sets Entries and, with the unsent ones, Review.
 func (d *Draft) listEntries(withUnsent bool) error {
-	d.findCredentials()
+	scripts := calledScripts(d.Spec)
+	d.findCredentials(scripts)
 	if d.Entries = d.sentEntries(nil); d.line != nil {
-		d.line.unnameAdded(slices.DeleteFunc(calledScripts(d.Spec), func(name string) bool { return !d.hasCredentials[name] }))
+		d.line.unnameAdded(slices.DeleteFunc(scripts, func(name string) bool { return !d.hasCredentials[name] }))
 		if err := d.line.checkPackageInputs(d.Entries); err != nil {
 			return err
 		}
@@ -46,14 +48,14 @@ func (d *Draft) listEntries(withUnsent bool) error {
 
 // findCredentials examines each script that the job runs or sources, however it has joined the job. It also examines the other files
 // that are named like shell scripts, because a loop or another program may source them.
-func (d *Draft) findCredentials() {
+func (d *Draft) findCredentials(called []string) {
 	d.hasCredentials = map[string]bool{}
 	examine := func(name string) {
 		if _, isKnown := d.hasCredentials[name]; !isKnown {
 			d.hasCredentials[name] = HasCredentials(filepath.Join(d.Spec.Dir, filepath.FromSlash(name)))
 		}
 	}
-	for _, name := range calledScripts(d.Spec) {
+	for _, name := range called {
 		examine(name)
 	}
 	for _, names := range [][]string{d.Spec.Inputs, d.Spec.UnitInputs} {
@@ -75,14 +77,12 @@ func HasCredentials(script string) bool {
 	return (language == "" || language == calls.Shell) && sent.MayHoldCredentials(text)
 }
 
-// sentEntries lists what leaves this computer with a build of the job; see manifest.Spec.Sources.
+// sentEntries lists the files, folders and variables that are sent with a build of the job; see manifest.Spec.Sources.
 func (d *Draft) sentEntries(build *manifest.Build) []Entry {
 	entries := d.fileEntries(build)
 	hasFiles := map[string]bool{}
 	for _, e := range entries {
-		for dir := path.Dir(e.Path); !hasFiles[dir]; dir = path.Dir(dir) {
-			hasFiles[dir] = true
-		}
+		folders.AddWithParents(hasFiles, path.Dir(e.Path))
 	}
 	for _, name := range d.Spec.Job.Folders {
 		if !hasFiles[name] {

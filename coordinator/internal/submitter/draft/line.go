@@ -84,7 +84,7 @@ func (l *Line) checkPackageInputs(entries []Entry) error {
 	return nil
 }
 
-// complete copies into the definition what only a line gets: the functions that its scripts call, and the folders at the top.
+// complete copies into the definition the additions that only a line gets: the functions that its scripts call, and the top-level folders.
 func (l *Line) complete(spec *manifest.Spec) {
 	d := &l.Definition
 	for _, v := range spec.Job.Env {
@@ -142,12 +142,4 @@ func (l *Line) exclusionWarning(files []sent.File) string {
 		return ""
 	}
 	return fmt.Sprintf("the job includes %s, which the command excludes: folders and globs are sent whole, so name only the files that it needs", sent.List(found))
-}
-
-// isArgument reports whether the command names a file or one of its folders.
-func (l *Line) isArgument(name string) bool {
-	for !l.Arguments[name] && name != path.Dir(name) {
-		name = path.Dir(name)
-	}
-	return l.Arguments[name]
 }

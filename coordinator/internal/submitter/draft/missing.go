@@ -24,7 +24,7 @@ const (
 	MentionedNote = "not sent, which matters if the units read them: "
 )
 
-// findUnsent returns what the units will lack of the job's folder and of this process's variables, and sets Review.
+// findUnsent returns the files of the job's folder and the variables of this process that the units will lack, and sets Review.
 func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	s, m := d.Spec, &d.Spec.Job
 	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}

@@ -65,7 +65,7 @@ type Options struct {
 
 func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == RunHere }
 
-// Prepare checks a job and decides what goes with it, without reading its input files. Mistakes in the job are manifest.Problems.
+// Prepare checks a job and selects its contents, without reading its input files. Mistakes in the job are manifest.Problems.
 func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	d := &Draft{Support: map[string]executor.Support{}, line: source.Line}
 	if err := Interruptibly(ctx, func() error { return d.load(source, &o) }); err != nil {

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
 
@@ -55,7 +56,7 @@ func (d *Draft) uncalledPythonWarning(files []sent.File) string {
 		return ""
 	}
 	for _, f := range files {
-		if calls.LanguageOfFile(f.Path, "") == calls.Python && !d.line.isArgument(f.Path) && !strings.Contains(f.Path, ".whl/") {
+		if calls.LanguageOfFile(f.Path, "") == calls.Python && !folders.IsInside(f.Path, d.line.Arguments) && !strings.Contains(f.Path, ".whl/") {
 			return fmt.Sprintf("cannot tell whether the command runs %s: if it does, list its packages with -p or --environment", f.Path)
 		}
 	}

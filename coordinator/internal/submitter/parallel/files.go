@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
 
@@ -178,7 +179,9 @@ func expansions(word string, v *values) []string {
 // withoutCovered removes the entries that another entry or one of the patterns includes, because job.yaml may name a file only once.
 func withoutCovered(entries, patterns []string) []string {
 	named := cleanPaths(slices.Concat(entries, patterns))
-	return slices.DeleteFunc(entries, func(entry string) bool { return isInside(path.Dir(entry), named) || matchesAny(entry, patterns) })
+	return slices.DeleteFunc(entries, func(entry string) bool {
+		return folders.IsInside(path.Dir(entry), named) || matchesAny(entry, patterns)
+	})
 }
 
 func cleanPaths(names []string) map[string]bool {
@@ -187,14 +190,6 @@ func cleanPaths(names []string) map[string]bool {
 		set[path.Clean(name)] = true
 	}
 	return set
-}
-
-// isInside reports whether a set has a clean path or one of its folders.
-func isInside(name string, set map[string]bool) bool {
-	for !set[name] && name != path.Dir(name) {
-		name = path.Dir(name)
-	}
-	return set[name]
 }
 
 func matchesAny(name string, patterns []string) bool {

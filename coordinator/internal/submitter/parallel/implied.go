@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/folders"
 )
 
 var (
@@ -35,7 +36,7 @@ func (j *Job) appendImplied(inputs []string, words []word, o *Options) ([]string
 	named := cleanPaths(slices.Concat(inputs, o.Inputs))
 	templates := slices.DeleteFunc(slices.Collect(maps.Keys(named)), func(entry string) bool { return !hasValue(word{Value: entry}) })
 	isLacking := func(name string) bool {
-		return !isInside(path.Clean(name), named) && !matchesAny(path.Clean(name), o.Inputs)
+		return !folders.IsInside(path.Clean(name), named) && !matchesAny(path.Clean(name), o.Inputs)
 	}
 	for _, w := range words {
 		names := expansions(w.Value, j.values)

@@ -118,10 +118,14 @@ func (w Written) recordDeliveries(t *target, o *CollectOptions) error {
 	}
 	var lines []string
 	for name, d := range all {
-		if _, err := t.root.Lstat(name); err == nil {
-			line, _ := json.Marshal(deliveredFolder{name, d}) // These types cannot fail.
-			lines = append(lines, string(line))
+		if _, err := t.root.Lstat(name); err != nil {
+			continue
 		}
+		line, err := json.Marshal(deliveredFolder{name, d})
+		if err != nil {
+			return fmt.Errorf("record the folder %.200q: %w", name, err)
+		}
+		lines = append(lines, string(line))
 	}
 	if err := w.write(entryName("folders", dir), slices.Values(lines)); err != nil {
 		return fmt.Errorf("record the folders that gridctl created in %s: %w", t.dir, err)

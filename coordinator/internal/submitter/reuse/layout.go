@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"time"
@@ -53,9 +52,7 @@ func (p *Project) layout(now time.Time) layout {
 func (l layout) withParents() map[string]bool {
 	all := map[string]bool{}
 	for _, name := range l.Folders {
-		for ; name != "."; name = path.Dir(name) {
-			all[name] = true
-		}
+		folders.AddWithParents(all, name)
 	}
 	return all
 }

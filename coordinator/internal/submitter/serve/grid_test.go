@@ -406,6 +406,25 @@ func TestCheckSubmitsNothing(t *testing.T) {
 	})
 }
 
+func TestAddedPrivateFileIsSentOnlyIfItIsNamed(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		s := gridSession(g)
+		submit := func(inputs string) {
+			dir := folderWith(g.T, "run.sh=. ./.env\n", ".env=PASSWORD=abc\n", "job.yaml=name: a\ncommand: sh run.sh\nunits: {count: 1}\ninputs: "+inputs)
+			s.send(request{Request: requestSubmit, ID: "a", Path: filepath.Join(dir, "job.yaml")})
+		}
+		submit("[run.sh]")
+		if e := s.next("a", "error"); !strings.Contains(e.Message, "nothing was sent") || !strings.Contains(e.Hint, `add ".env" to inputs`) {
+			g.T.Errorf("%+v", e)
+		}
+		if live := g.Coordinator.Node().Store.Jobs(false); len(live) > 0 {
+			g.T.Errorf("%d jobs", len(live))
+		}
+		submit("[run.sh, .env]")
+		s.next("a", "submitted")
+	})
+}
+
 func TestJobEndsAndIsSealedWhileTheCoordinatorIsOff(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(30 * time.Second))
