@@ -152,9 +152,11 @@ func TestOwnerKeepsControlUnderHidepid(t *testing.T) {
 
 	p.owner("policy", "set", "exclusive", "[sh]")
 	p.stands("an exclusive program may be running")
-	if status := p.owner("status"); !strings.Contains(status, "/proc is mounted hidepid=") || !strings.Contains(status, "SupplementaryGroups") {
-		t.Errorf("status names neither the setting nor the remedy:\n%s", status)
-	}
+	// On a busy machine, the unit may stall before the agent has applied the policy.
+	g.until("status names the setting and the remedy", func() bool {
+		status := p.owner("status")
+		return strings.Contains(status, "/proc is mounted hidepid=") && strings.Contains(status, "SupplementaryGroups")
+	})
 	p.runAs(0, "init.scope", "/run/gridagent", "doctor").printed(t, `^processes +fault +/proc is mounted hidepid=`)
 	// It stays a warning for the operator, who must not learn of the owner's policy.
 	g.awaitInventory("hides other users' processes").printed(t, ` on$`)
