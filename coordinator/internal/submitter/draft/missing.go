@@ -3,6 +3,7 @@ package draft
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,7 +37,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	}
 	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
 	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
-	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), m.Folders
+	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
 	}

@@ -73,3 +73,11 @@ func TestMarksTellTheStepsOfAPipelineApart(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAddedFoldersKeepTheirStaleFiles(t *testing.T) {
+	inFolderWith(t, map[string]string{"flags/old": "", "out/a/old": "", "run.sh": "echo >flags/x; echo >out/$1/x"})
+	d := prepared(t, Source{Path: Stdin, Stdin: strings.NewReader("{name: j, units: 1, command: sh run.sh a, folders: [flags]}")})
+	if got := strings.Join(d.Review.Folders, " "); got != "out/a" {
+		t.Errorf("got %q", got)
+	}
+}

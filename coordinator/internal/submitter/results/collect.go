@@ -25,8 +25,8 @@ type CollectOptions struct {
 	Temporary bool
 	// Marks identify the job in the record of the folders that it creates. Two jobs that share a mark count as the same.
 	Marks []string
-	// Folders are those that the units got without their files. A unit may skip its work if its folder exists, so Replace keeps the stale
-	// files of such a folder if it gets no new one, unless the folder is known to be older than they are.
+	// Folders are those that gridctl has added to the units, without their files. A unit may skip its work if its folder exists, so Replace
+	// keeps the stale files of such a folder if it gets no new one.
 	Folders []string
 	// Table is the file of a table that no result may overwrite. It is optional.
 	Table string
@@ -88,7 +88,7 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	slices.Sort(c.result.Stale)
 	slices.SortFunc(c.result.Withheld, func(a, b Withheld) int { return strings.Compare(a.Path, b.Path) })
 	// The files that were written before a failure are recorded too.
-	if err = errors.Join(err, o.Written.recordDeliveries(target, &o)); !o.Temporary {
+	if err = errors.Join(err, o.Written.recordDeliveries(target, o.Marks)); !o.Temporary {
 		err = errors.Join(err, o.Written.recordCollected(f.dir, target.dir, c.written))
 	}
 	return c.result, err

@@ -62,21 +62,18 @@ func (c *collection) handleStale() error {
 }
 
 // skippedFolders returns a function that reports whether a path is in one of the units' Folders into which no unit has written.
-// A folder that existed when the path was delivered does not count, because the units did not skip it then.
 func (c *collection) skippedFolders() func(name string) bool {
-	isSkipped, deliveries := map[string]bool{}, c.options.Written.Deliveries(c.target.dir)
+	isSkipped := map[string]bool{}
 	for _, folder := range c.options.Folders {
 		for ; folder != "." && c.files.below(c.from.pathKey(folder)) == nil; folder = path.Dir(folder) {
 			isSkipped[folder] = true
 		}
 	}
 	return func(name string) bool {
-		for dir := path.Dir(name); dir != "." && len(isSkipped) > 0 && !deliveries.Of(dir).existedBefore(); dir = path.Dir(dir) {
-			if isSkipped[dir] {
-				return true
-			}
+		for name != "." && !isSkipped[name] {
+			name = path.Dir(name)
 		}
-		return false
+		return isSkipped[name]
 	}
 }
 

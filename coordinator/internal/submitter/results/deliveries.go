@@ -20,17 +20,6 @@ type Delivery struct {
 	Marks  []string // of the job; see CollectOptions
 }
 
-// supersedes prefers a delivery that had an effect, and then the later one.
-func (d Delivery) supersedes(other Delivery) bool {
-	if (d.Effect == folders.Untouched) != (other.Effect == folders.Untouched) {
-		return d.Effect != folders.Untouched
-	}
-	return d.Time.After(other.Time)
-}
-
-// existedBefore reports whether Collect has written into the folder without creating it.
-func (d Delivery) existedBefore() bool { return !d.Time.IsZero() && d.Effect != folders.Created }
-
 // For returns the effect as a job with some marks sees it. A folder that another job has created is like one of the user's.
 func (d Delivery) For(marks []string) folders.Delivery {
 	if d.Effect == folders.Created && len(d.Marks) > 0 && !slices.ContainsFunc(d.Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {
@@ -69,7 +58,7 @@ func (d *Deliveries) Of(folder string) (last Delivery) {
 		if _, isRead := d.entries[target]; !isRead {
 			d.entries[target] = d.written.deliveredTo(target)
 		}
-		if found := d.entries[target][below]; found.supersedes(last) {
+		if found := d.entries[target][below]; found.Time.After(last.Time) {
 			last = found
 		}
 		if filepath.Dir(target) == target {
@@ -100,20 +89,16 @@ func (w Written) deliveredTo(target string) map[string]Delivery {
 }
 
 // recordDeliveries adds the effects on a target's folders to its entry, and drops the folders that no longer exist.
-func (w Written) recordDeliveries(t *target, o *CollectOptions) error {
-	// Only the removal of stale files needs to know that a subfolder existed before.
-	maps.DeleteFunc(t.effects, func(name string, effect folders.Delivery) bool {
-		return effect == folders.Untouched && (o.Temporary || name == ".")
-	})
+func (w Written) recordDeliveries(t *target, marks []string) error {
+	maps.DeleteFunc(t.effects, func(_ string, effect folders.Delivery) bool { return effect == folders.Untouched })
 	if w.Dir == "" || len(t.effects) == 0 {
 		return nil
 	}
 	dir := Resolved(t.dir)
 	all, now := w.deliveredTo(dir), time.Now()
 	for name, effect := range t.effects {
-		// Removing stale files may have emptied a created folder.
-		if before := all[name].Effect; effect == folders.Created || before == folders.Untouched || effect == before {
-			all[name] = Delivery{effect, now, o.Marks}
+		if effect == folders.Created || all[name].Effect != folders.Created { // Removing stale files may have emptied a created folder.
+			all[name] = Delivery{effect, now, marks}
 		}
 	}
 	var lines []string

@@ -49,22 +49,22 @@ func TestCollectRecordsItsEffectsOnFolders(t *testing.T) {
 func TestReplaceKeepsTheFilesOfAFolderThatAUnitHasSkipped(t *testing.T) {
 	project, dir, written := t.TempDir(), t.TempDir(), Written{Dir: t.TempDir()}
 	mine := filepath.Join(project, "runs", "c")
-	if err := errors.Join(os.MkdirAll(mine, 0o700), os.CopyFS(project, fstest.MapFS{"flags/README": {}})); err != nil {
+	if err := errors.Join(os.MkdirAll(mine, 0o700), os.CopyFS(project, fstest.MapFS{"flags/README": {}, "runs/d/.gitkeep": {}})); err != nil {
 		t.Fatal(err)
 	}
 	var got Collected
-	for run, files := range [][]record.File{{{Path: "flags/0"}, {Path: "runs/a/x"}, {Path: "runs/b/old"}, {Path: "runs/c/x"}}, {{Path: "runs/b/new"}}} {
+	for run, files := range [][]record.File{{{Path: "flags/0"}, {Path: "runs/a/x"}, {Path: "runs/b/old"}, {Path: "runs/c/x"}, {Path: "runs/d/x"}}, {{Path: "runs/b/new"}}} {
 		from, err := Open(dir, Job{ID: jobs.Digest{byte(run)}, Name: "j", Units: 1, Local: true, Replace: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		putErr := from.Put(0, &Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: files}})
-		got, err = from.Collect(project, CollectOptions{Written: written, Replace: true, Folders: []string{"flags", "runs/a", "runs/b", "runs/c"}})
+		got, err = from.Collect(project, CollectOptions{Written: written, Replace: true, Folders: []string{"runs/a", "runs/b", "runs/d"}})
 		if err := errors.Join(putErr, err, from.Close()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got.Removed != 3 || !slices.Equal(got.Stale, []string{"runs/a/x"}) {
+	if got.Removed != 3 || !slices.Equal(got.Stale, []string{"runs/a/x", "runs/d/x"}) {
 		t.Errorf("got %+v", got)
 	}
 	if entries, err := os.ReadDir(mine); err != nil || len(entries) > 0 {
