@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -205,6 +204,7 @@ func TestP6BrokenCheckpoint(t *testing.T) {
 					t.Errorf("%s: %v, error %v, expected a ResumeError", name, r.Failure, err)
 				}
 			}
+			random := testenv.Rand(t)
 			for i, f := range good.Files {
 				b, err := os.ReadFile(f.Path)
 				if err != nil || jobs.DigestOf(b) != f.Blob.Digest || int64(len(b)) != f.Blob.Size {
@@ -220,7 +220,7 @@ func TestP6BrokenCheckpoint(t *testing.T) {
 					}
 				}
 				for range 15 {
-					bit := rand.IntN(8 * len(b))
+					bit := random.IntN(8 * len(b))
 					b[bit/8] ^= 1 << (bit % 8)
 					write(b)
 					refused(fmt.Sprintf("bit %d of file %d", bit, i), u, files...)

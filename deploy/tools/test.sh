@@ -14,9 +14,12 @@ mkdir -p bin/test-logs
 TMPDIR=$(deploy/tools/scratch.sh)
 export TMPDIR
 
-# go test caches results regardless of the user, but -skip is part of the cache key. This pattern matches no test.
-flags=(-vet off -timeout 30m -skip "^user-$(id -u)\$")
-# The nightly suite repeats unchanged tests, because many of them choose their inputs at random.
+# The properties take their seed by the rule of testenv.Seed. With 0, rapid draws one and prints it after a failure.
+if [ "${TEST_SUITE:-}" = nightly ]; then export RAPID_SEED=${TEST_SEED:-0}; else export RAPID_SEED=${TEST_SEED:-1}; fi
+
+# go test caches results regardless of the user and rapid's seed, but -skip is part of the cache key. This pattern matches no test.
+flags=(-vet off -timeout 30m -skip "^user-$(id -u)-seed-$RAPID_SEED\$")
+# The nightly suite repeats unchanged tests, because it draws new seeds.
 [ "${TEST_SUITE:-}" != nightly ] || flags+=(-count 1)
 status=0
 bin/tools/gotestsum --format none --hide-summary skipped --jsonfile "$log" -- "${flags[@]}" "$@" || status=$?

@@ -1,4 +1,4 @@
-// Package testenv decides which of this module's tests run. It is for tests only.
+// Package testenv decides which of this module's tests run, and with which seeds. It is for tests only.
 //
 // There are three suites, and each includes the one before. The variable TEST_SUITE selects one:
 //
@@ -28,10 +28,12 @@ func Nightly(t testing.TB) {
 	require(t, "nightly")
 }
 
+func selectedSuite() string { return cmp.Or(os.Getenv(suiteVariable), "fast") }
+
 func require(t testing.TB, suite string) {
 	t.Helper()
 	suites := []string{"fast", "slow", "nightly"}
-	selected := cmp.Or(os.Getenv(suiteVariable), suites[0])
+	selected := selectedSuite()
 	switch level := slices.Index(suites, selected); {
 	case level < 0:
 		t.Fatalf("%s is %q, expected one of %q", suiteVariable, selected, suites)

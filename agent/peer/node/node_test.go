@@ -85,9 +85,7 @@ func (p *pool) folder(peers ...string) string {
 	state := p.t.TempDir()
 	dir, err := os.OpenRoot(state)
 	p.must(err)
-	key, err := identity.NewKey()
-	p.must(err)
-	id := p.issue(key)
+	id := p.issue(identitytest.Key(testenv.Seed(p.t)))
 	p.must(errors.Join(
 		SaveGrid(dir, Grid{GossipKeys: [][]byte{make([]byte, 32)}, Voucher: p.voucher(id)}), SavePeers(dir, peers), id.Save(dir), dir.Close(),
 	))

@@ -45,9 +45,7 @@ func TestChurn(t *testing.T) {
 			t.Fatalf("%s: %v", churnVariable, err)
 		}
 	}
-	seed := number(t, seedVariable, int(time.Now().UnixNano()&0xffffff))
-	t.Logf("%s; repeat with %s=%d", length, seedVariable, seed)
-	c := newChurn(t, length, rand.New(rand.NewPCG(uint64(seed), 1)))
+	c := newChurn(t, length, testenv.Rand(t))
 	over := make(chan struct{})
 	var feeding sync.WaitGroup
 	feeding.Go(func() { c.feed(over) })

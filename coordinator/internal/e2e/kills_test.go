@@ -25,9 +25,8 @@ import (
 )
 
 const (
-	// killsVariable says how often TestP12Kills kills, and seedVariable repeats the random choices of a run.
+	// killsVariable says how often TestP12Kills kills.
 	killsVariable = "E2E_KILLS"
-	seedVariable  = "E2E_SEED"
 	// someKills are for every change. They must be enough for each fail point.
 	someKills = 60
 	// killPatience is for each kill, on a machine with other things to do.
@@ -48,15 +47,15 @@ const (
 func TestP12Kills(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	kills, seed := number(t, killsVariable, someKills), number(t, seedVariable, int(time.Now().UnixNano()&0xffffff))
+	kills := number(t, killsVariable, someKills)
 	points := failPoints(t)
 	if kills < 2*len(points) {
 		t.Fatalf("%d kills are too few for %d fail points", kills, len(points))
 	}
-	t.Logf("%d kills, %d fail points; repeat with %s=%d", kills, len(points), seedVariable, seed)
+	t.Logf("%d kills, %d fail points", kills, len(points))
 	agentWithFailPoints := buildAgentWithFailPoints(t)
 	g := patientGrid(t, patience+time.Duration(kills)*killPatience, always, always, always)
-	k := newKiller(g, points, rand.New(rand.NewPCG(uint64(seed), 0)))
+	k := newKiller(g, points, testenv.Rand(t))
 	g.must("gridctl", "run", g.job("local", streamUnits, 30e6, ""), "-d", "local-results")
 	k.victim.stop()
 	k.victim.executable = agentWithFailPoints

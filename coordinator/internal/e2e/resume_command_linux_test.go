@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,9 +86,7 @@ func TestKilledOneLinerResumesLikeGNUParallel(t *testing.T) {
 	const units, kills = 4, 10
 	g := nativeGridOf(patientGrid(t, 3*patience), 1, "--metrics", "127.0.0.1:0")
 	want := mustBash(t, g.path("direct"), "parallel --plain --keep-order "+strings.Join(g.putConversion("direct", units), " "))
-	seed, submitted := rand.Uint64(), 0
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random, submitted := testenv.Rand(t), 0
 	for resumed := 0; resumed < kills && !t.Failed(); submitted++ {
 		if submitted == 5*kills {
 			t.Fatalf("only %d of %d killed commands could be resumed", resumed, submitted)

@@ -29,6 +29,8 @@
 //
 // Assert that a fault took effect: a simulation in which nothing went wrong shows nothing. In a bubble use neither
 // t.Run nor t.Parallel (Run does that), and no real sockets. memberlist and the order of goroutines are not
-// repeatable: assert bounds, not exact times. GRID_LOG=1 shows what the machines log, GRID_SEED=n repeats the
-// choices that g.Rand makes.
+// repeatable: assert bounds, not exact times. GRID_LOG=1 shows the machines' logs.
+//
+// A grid takes its seed from [idlegrid/jobs/testenv.Seed]. The seed decides the keys of agents and users, the lost packets and
+// g.Rand. A job's ID also depends on the second in which it is submitted.
 package gridtest

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -26,9 +27,7 @@ func (g *Grid) Redeem(text string) error {
 	g.T.Helper()
 	token, err := identity.ParseToken(text)
 	g.must(err)
-	key, err := identity.NewKey()
-	g.must(err)
-	csr, err := identity.Request(key)
+	csr, err := identity.Request(identitytest.Key(g.keys.Uint64()))
 	g.must(err)
 	ip := g.freeIP()
 	defer g.Net.Stop(ip)

@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/peer/simnet"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/coordinator"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -41,11 +42,12 @@ type Grid struct {
 	Agents      []*Machine    // in the order in which they were added, off or on
 	User        *User         // who submits unless another does
 	Lease       steward.Lease // of agents that start from now on
-	Rand        *rand.Rand    // of the seed that the test prints
+	Rand        *rand.Rand    // derived from the grid's seed
 	OwnersAway  bool          // agents without an Owner that start from now on work, whatever their class
 
 	RoutersForward bool // directed broadcasts into other subnets
 
+	keys  *rand.Rand // separate from Rand, so that a test's own draws do not change the placement
 	log   *slog.Logger
 	lan   lan
 	users int
@@ -90,12 +92,7 @@ func Run(t *testing.T, agents int, f func(*Grid)) {
 // end of the test is stopped.
 func New(t testing.TB) *Grid {
 	t.Helper()
-	seed := rand.Uint64()
-	if s, err := strconv.ParseUint(os.Getenv("GRID_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("GRID_SEED=%d", seed)
-	return NewSeeded(t, seed)
+	return NewSeeded(t, testenv.Seed(t))
 }
 
 // NewSeeded is New with a seed of the test's own.
@@ -103,7 +100,7 @@ func NewSeeded(t testing.TB, seed uint64) *Grid {
 	t.Helper()
 	g := &Grid{
 		T: t, Net: simnet.New(latency, seed), Rand: rand.New(rand.NewPCG(seed, seed)),
-		log: slog.New(slog.DiscardHandler), runs: runs{work: Takes(100 * time.Millisecond)},
+		keys: rand.New(rand.NewPCG(seed, 0)), log: slog.New(slog.DiscardHandler), runs: runs{work: Takes(100 * time.Millisecond)},
 	}
 	if os.Getenv("GRID_LOG") != "" {
 		g.log = slog.New(slog.NewTextHandler(t.Output(), nil))

@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/node"
 	"idlegrid/coordinator"
 	"idlegrid/coordinator/internal/accounts"
@@ -134,8 +135,7 @@ func (g *Grid) issue(grant identity.Grant) (*identity.Identity, []byte) {
 	dir := g.open(g.Coordinator)
 	authority, err := identity.Open(dir)
 	g.must(errors.Join(err, dir.Close()))
-	key, err := identity.NewKey()
-	g.must(err)
+	key := identitytest.Key(g.keys.Uint64())
 	csr, err := identity.Request(key)
 	g.must(err)
 	chain, voucher, err := admission.Issue(authority, csr, grant)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 func must(t *testing.T, err error) {
@@ -60,6 +61,7 @@ func verifiedSet(t *testing.T, size int) (*Set, Member) {
 }
 
 func TestReaderReturnsTheContent(t *testing.T) {
+	random := testenv.Rand(t)
 	for _, size := range []int{0, 1, blockSize - 1, blockSize, blockSize + 1, 9*blockSize + 7} {
 		path, data := randomFile(t, size)
 		checksums, err := new(Verifier).Checksums(t.Context(), path, jobs.DigestOf(data))
@@ -68,7 +70,7 @@ func TestReaderReturnsTheContent(t *testing.T) {
 		r := NewReader(bytes.NewReader(data), checksums)
 		must(t, iotest.TestReader(io.NewSectionReader(r, 0, r.Size()), data))
 		for range 200 {
-			offset, p := rand.IntN(size+1), make([]byte, 1+rand.IntN(3*blockSize))
+			offset, p := random.IntN(size+1), make([]byte, 1+random.IntN(3*blockSize))
 			n, err := r.ReadAt(p, int64(offset))
 			if want := data[offset:min(size, offset+len(p))]; !bytes.Equal(p[:n], want) || (n < len(p)) != errors.Is(err, io.EOF) {
 				t.Fatalf("%d bytes at %d of %d: got %d, error %v", len(p), offset, size, n, err)

@@ -3,11 +3,15 @@
 package identitytest
 
 import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
 	"os"
 	"testing"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/jobs/testenv"
 )
 
 // Grid is a grid's authority in a folder that the test removes.
@@ -44,13 +48,16 @@ func Folder(t testing.TB) *os.Root {
 	return dir
 }
 
-// Identity makes an identity with a new key.
+// Key derives a key from a seed. Keys decide the placement of shards and replicas, so a test that repeats needs the same keys.
+func Key(seed uint64) ed25519.PrivateKey {
+	digest := sha256.Sum256(binary.BigEndian.AppendUint64(nil, seed))
+	return ed25519.NewKeyFromSeed(digest[:])
+}
+
+// Identity makes an identity with a new key, which it derives from the test's next seed.
 func (g *Grid) Identity(grant identity.Grant) *identity.Identity {
 	g.t.Helper()
-	key, err := identity.NewKey()
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	key := Key(testenv.Seed(g.t))
 	request, err := identity.Request(key)
 	if err != nil {
 		g.t.Fatal(err)
