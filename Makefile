@@ -19,6 +19,10 @@ export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 build examples cross vet api bin/api/apidiff: export GOGC ?= 400
 $(TOOLS)/%: export GOGC ?= 400
 
+# This recipe installs a tool of the module whose go.mod is the first prerequisite. go tool keeps the linked program in Go's
+# build cache, so another checkout only copies it.
+INSTALL_TOOL = @mkdir -p $(@D) && tool=$$(CGO_ENABLED=0 $(GO) -C $(<D) tool -n $(@F)) && install -m 755 "$$tool" $@
+
 # Debian installs wasi-libc into /usr, others into a folder of its own; newer versions call it wasip1.
 CLANG ?= clang
 WASM_OPT ?= wasm-opt
@@ -164,8 +168,7 @@ sleep-test: build packages-linux ## test sleep and waking in a guest that really
 
 # The packages' tool has a module of its own: it brings a hundred others.
 bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
-	@mkdir -p bin/packages
-	cd deploy/packages && GOBIN="$(CURDIR)/bin/packages" $(GO) install tool
+	$(INSTALL_TOOL)
 
 ARCH ?= amd64
 .PHONY: packages-linux packages-windows packages-macos packages-python msi-test acceptance-wine
@@ -244,9 +247,7 @@ vet: ## go vet for every system
 
 # Pinned tools have a module of their own.
 $(TOOLS)/%: deploy/tools/go.mod deploy/tools/go.sum
-	@mkdir -p $(TOOLS)
-	@cd deploy/tools && CGO_ENABLED=0 GOBIN="$(CURDIR)/$(TOOLS)" $(GO) install $$($(GO) list tool | grep '/$*$$')
-	@touch $@
+	$(INSTALL_TOOL)
 
 lint: $(TOOLS)/golangci-lint $(TOOLS)/gofumpt ## run golangci-lint and gofumpt
 	$(TOOLS)/golangci-lint run ./...
@@ -266,9 +267,7 @@ verify: proto ## fail if generated code or go.mod is stale
 
 # apidiff has a module of its own: it needs a newer golang.org/x/tools than the other tools.
 bin/api/apidiff: deploy/api/go.mod deploy/api/go.sum
-	@mkdir -p bin/api
-	cd deploy/api && GOBIN="$(CURDIR)/bin/api" $(GO) install tool
-	@touch $@
+	$(INSTALL_TOOL)
 
 api: bin/api/apidiff ## fail if the exported Go API is incompatible with the oldest or newest release; TEST_SUITE=nightly checks all
 	deploy/api/check.sh

@@ -9,6 +9,7 @@
 #   alone         waits for the background stages first
 #   named         runs only if it was named, because it is a part of another stage
 
+script=$0
 stage_names=()
 declare -A stage_modes stage_descriptions
 declare -A background_sessions=()
@@ -32,9 +33,41 @@ report_not_run() {
 # suggest_stage NAME makes the summary advise NAME instead of the current stage, if that fails. It can be called repeatedly.
 suggest_stage() { echo "$1" >>"$scratch/$current_stage.parts"; }
 
+# cache_folder prints the folder in which CI and the tests keep files between runs and checkouts.
+cache_folder() { echo "${XDG_CACHE_HOME:-$HOME/.cache}/idlegrid-test"; }
+
+# print_files PATHSPEC... prints the names, contents and execute bits of files that git does not ignore, and of CI's own files.
+print_files() {
+  git ls-files -z --cached --others --exclude-standard -- .ci Makefile "$@" | LC_ALL=C sort -zu |
+    tar --create --null --files-from - --ignore-failed-read --mtime @0 --owner 0 --group 0 --numeric-owner --mode go=
+}
+
+# digest_inputs FUNCTION COMMAND... prints a digest of a command and of the function's output.
+digest_inputs() (
+  set -o pipefail
+  { echo "${*:2}" && "$1"; } | sha256sum | cut -d ' ' -f 1
+)
+
+# run_unless_passed_before SUBJECT FUNCTION COMMAND... runs a command, unless it has passed before with the same inputs.
+# The function prints all of those inputs: the files and the tools' versions. A stage that was named always runs the command.
+run_unless_passed_before() {
+  local subject=$1 passed digest
+  shift
+  passed=$(cache_folder)/passed
+  digest=$(digest_inputs "$@") || return
+  if [[ -e $scratch/all-stages && -e $passed/$digest ]]; then
+    note "SKIPPED: $subject, because the same inputs have passed before. To run it: bash $script $current_stage"
+    touch "$scratch/$current_stage.skipped"
+    return
+  fi
+  "${@:2}" || return
+  # A file that was edited meanwhile may not have been checked.
+  if [ "$(digest_inputs "$@")" = "$digest" ]; then mkdir -p "$passed" && touch "$passed/$digest"; fi
+}
+
 print_usage() {
   local name
-  printf 'usage: bash %s [STAGE...]\n\nWithout arguments, every check runs. The stages are:\n' "$0"
+  printf 'usage: bash %s [STAGE...]\n\nWithout arguments, every check runs. The stages are:\n' "$script"
   for name in "${stage_names[@]}"; do printf '  %-17s %s\n' "$name" "${stage_descriptions[$name]}"; done
 }
 
@@ -65,7 +98,7 @@ set_session_niceness() {
 
 # start_in_background NAME NICENESS starts a stage in a session of its own, so that all of it can be ended.
 start_in_background() {
-  scratch=$scratch setsid nice -n "$2" bash -c "$(declare -f)"'
+  scratch=$scratch script=$script setsid nice -n "$2" bash -c "$(declare -f)"'
     set_session_niceness "$2"
     run_timed "$1"' bash "$@" >"$scratch/$1.log" 2>&1 &
   background_sessions[$1]=$!
@@ -94,6 +127,7 @@ print_summary() {
     fi
     if has_passed "$name"; then
       result=passed
+      [ ! -e "$scratch/$name.skipped" ] || result='passed, see SKIPPED'
       [ ! -e "$scratch/$name.not-run" ] || result='NOT RUN'
     elif [ -s "$scratch/$name.parts" ]; then
       mapfile -t -O ${#to_repeat[@]} to_repeat <"$scratch/$name.parts"
@@ -106,7 +140,7 @@ print_summary() {
   printf "$row" "$SECONDS" "$total_user" "$total_system" total ''
   cat "$scratch/notes"
   if [ ${#to_repeat[@]} != 0 ]; then
-    echo "NOT PASSED. To check a fix, run: bash $0 $(printf '%s\n' "${to_repeat[@]}" | sort -u | paste -sd ' ')"
+    echo "NOT PASSED. To check a fix, run: bash $script $(printf '%s\n' "${to_repeat[@]}" | sort -u | paste -sd ' ')"
     return 1
   fi
   echo "$success_message"
@@ -148,6 +182,7 @@ run_stages() {
   select_stages "$@"
   scratch=$(mktemp -d)
   touch "$scratch/notes"
+  [ $# != 0 ] || touch "$scratch/all-stages"
   trap finish_run EXIT
   trap 'exit 129' HUP
   trap 'exit 130' INT

@@ -39,9 +39,10 @@ jobs:
           path: |
             /go/pkg/mod
             ~/.cache/go-build
+            ~/.cache/idlegrid-test
           key: go-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
           restore-keys: go-${{ hashFiles('**/go.sum') }}-
-      - run: bash .ci/run
+      - run: .ci/run
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

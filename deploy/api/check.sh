@@ -34,9 +34,11 @@ accepted=(
   '- \./jobs/tools\..*'
 )
 
-cache=$PWD/bin/api
-apidiff=$cache/apidiff
-toolchain=$(go env GOVERSION GOOS GOARCH | paste -s -d - -)
+apidiff=$PWD/bin/api/apidiff
+# An export depends on the release, the toolchain and apidiff's version.
+exporter=$({ go env GOVERSION GOOS GOARCH CGO_ENABLED && cat deploy/api/go.{mod,sum}; } | git hash-object --stdin)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/idlegrid-test/api-${exporter:0:12}
+mkdir -p "$cache"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
@@ -44,8 +46,8 @@ trap 'rm -rf "$scratch"' EXIT
 export_release() {
   mkdir "$scratch/$1"
   git archive "$1" | tar -xf - -C "$scratch/$1"
-  (cd "$scratch/$1" && "$apidiff" -m -w "$2.part" idlegrid)
-  mv "$2.part" "$2"
+  (cd "$scratch/$1" && "$apidiff" -m -w "$2.$$" idlegrid)
+  mv "$2.$$" "$2"
 }
 
 # incompatible_changes FILE prints the changes since the API in that file, except the accepted ones.
@@ -66,8 +68,8 @@ for commit in "${releases[@]}"; do
     echo "NOT CHECKED: the Go API of release $release, because this checkout lacks the commit (a shallow clone needs git fetch --unshallow)"
     continue
   fi
-  released=$cache/$commit-$toolchain
-  [ "$released" -nt "$apidiff" ] || export_release "$commit" "$released"
+  released=$cache/$commit
+  [ -f "$released" ] || export_release "$commit" "$released"
   changes=$(incompatible_changes "$released")
   if [ -n "$changes" ]; then
     printf 'The Go API is incompatible with release %s:\n%s\n' "$release" "$changes" >&2
