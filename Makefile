@@ -227,8 +227,9 @@ bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet ma
 	TEST_SUITE=slow OFFICE_FIGURES=1 TMPDIR=$$(deploy/tools/scratch.sh) bash -o pipefail -c \
 		"$(GO) test -run '^TestOffice' -count 1 -v -timeout 0 ./coordinator/internal/gridtest | grep -E 'figure:|FAIL|^panic|^ok'"
 
-microbench: ## run the benchmarks of all packages once
-	$(GO) test -run '^$$' -bench . -benchtime 1s $(PACKAGES)
+# The skipped benchmarks take minutes each. benchmarks.md explains how to run them.
+microbench: ## run the short benchmarks of all packages, for a second each
+	$(GO) test -run '^$$' -bench . -skip 'Figures|EstimateAccuracy|TrialRuns' -benchtime 1s $(PACKAGES)
 
 # Each platform is one more compilation of all dependencies, so CI checks one for each system.
 MAIN_PLATFORMS := linux/amd64 windows/amd64 darwin/arm64
@@ -300,7 +301,7 @@ large-office: ## simulate a busy office of OFFICE_PCS eight-core PCs (needs 4 Gi
 nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	TEST_SUITE=nightly $(MAKE) api
-	$(MAKE) large-office cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
+	$(MAKE) large-office microbench cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
 	$(MAKE) -j2 race-office fuzz days week FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.
