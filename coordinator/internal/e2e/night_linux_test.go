@@ -52,7 +52,7 @@ func TestNightDelays(t *testing.T) {
 
 // TestNightDelaysWithoutCoordinator kills the coordinator as soon as it has seeded the job. The far subnet still sleeps then.
 func TestNightDelaysWithoutCoordinator(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	n := submitAtNight(t)
 	n.until("the job is seeded", func() bool { return strings.Contains(n.coordinator.log(), "handed over") })

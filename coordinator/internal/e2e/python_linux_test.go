@@ -106,27 +106,44 @@ func (g *grid) liveJobs() []pythonJob {
 	return slices.DeleteFunc(g.allJobs(), pythonJob.hasEnded)
 }
 
+// pythonGrid starts two agents, whose leases expire soon after a kill.
+func pythonGrid(t *testing.T) *grid {
+	t.Helper()
+	pythonWithWheel(t)
+	return nativeGridOf(patientGrid(t, 3*patience), 2, "--lease-period", "2s", "--lease-ttl", "10s", "--metrics", "127.0.0.1:0")
+}
+
+// killAgentDuring runs a workload, which compares its results with a local run, and kills the second agent in the middle of a unit.
+func (g *grid) killAgentDuring(workload string) {
+	g.t.Helper()
+	p, victim := g.startWorkload(workload), g.agents[1]
+	p.until("the second agent runs a unit", func() bool {
+		return metric(victim.scrape(), `idlegrid_agent_executors{state="running"}`) == "1"
+	})
+	victim.kill()
+	p.mustSucceed()
+	victim.start()
+	g.awaitEligible(2)
+	if live := g.liveJobs(); len(live) > 0 {
+		g.t.Errorf("%s left jobs: %+v", workload, live)
+	}
+}
+
+// TestPythonLibrariesOnTheGrid runs scikit-learn through joblib, and a graph of Dask.
+func TestPythonLibrariesOnTheGrid(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	g := pythonGrid(t)
+	g.killAgentDuring("search")
+	g.killAgentDuring("graph")
+}
+
 // TestPythonOnTheGrid uses the wheel with two agents. Its parts share a grid, because installing the packages takes most of the time.
 func TestPythonOnTheGrid(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	pythonWithWheel(t)
-	g := nativeGridOf(patientGrid(t, 3*patience), 2, "--lease-period", "2s", "--lease-ttl", "10s", "--metrics", "127.0.0.1:0")
-
-	// Each workload compares its results with a local run.
-	for _, workload := range []string{"map", "search", "graph"} {
-		p, victim := g.startWorkload(workload), g.agents[1]
-		p.until("the second agent runs a unit", func() bool {
-			return metric(victim.scrape(), `idlegrid_agent_executors{state="running"}`) == "1"
-		})
-		victim.kill()
-		p.mustSucceed()
-		victim.start()
-		g.awaitEligible(2)
-		if live := g.liveJobs(); len(live) > 0 {
-			t.Errorf("%s left jobs: %+v", workload, live)
-		}
-	}
+	g := pythonGrid(t)
+	g.killAgentDuring("map")
 
 	// A Monte Carlo run from a project in the src layout repeats no draw.
 	g.startWorkload("monte_carlo").mustSucceed()
@@ -151,7 +168,7 @@ func TestPythonOnTheGrid(t *testing.T) {
 
 // TestPythonPoolContinuesDuringSleep suspends a script and its gridctl until the grid has finished all calls.
 func TestPythonPoolContinuesDuringSleep(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	const calls = 40
 	pythonWithWheel(t)

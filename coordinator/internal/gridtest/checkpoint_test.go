@@ -220,7 +220,7 @@ func waiting(g *gridtest.Grid) *gridtest.Job {
 // TestCheckpointsOfANight: a unit waits while all who are on are in use, and those who keep its checkpoint are switched off
 // one after the other. Others have been given it by then, by a steward who has them let go of it when the unit is done.
 func TestCheckpointsOfANight(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	for name, stays := range map[string]bool{"the steward stays": true, "it goes as well": false} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 8, func(g *gridtest.Grid) {

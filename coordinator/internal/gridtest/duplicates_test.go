@@ -102,7 +102,7 @@ func TestDuplicateMakesRoomForAColleague(t *testing.T) {
 }
 
 func TestOutageLeavesOnlyTheFirstRuns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

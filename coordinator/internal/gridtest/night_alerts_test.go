@@ -146,7 +146,7 @@ func quietNight(t *testing.T, s officeSetUp) {
 }
 
 func TestAlertsAreQuietInRecommendedOffice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	quietNight(t, officeSetUp{policy: wakePolicy, storeOnly: true})
 }
 

@@ -36,7 +36,7 @@ func TestNightBusyPCsDoNotWakeEachOther(t *testing.T) {
 
 // The last reports are on a PC that cannot be woken, while two that can have older ones.
 func TestNightWaitingReaderBacksOff(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		const night = 2 * time.Hour
 		o.addPCs(2, homeSubnet, wakePolicy)

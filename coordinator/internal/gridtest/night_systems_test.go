@@ -41,7 +41,7 @@ func withAndWithoutServer(t *testing.T, f func(*testing.T, *nightOffice)) {
 
 // The PCs' own power plan would need 15 minutes, so it is the agents that put them back to sleep.
 func TestNightFaultySystemsWorkAndSleepAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	for name, fault := range map[string]func(*gridtest.Machine){
 		"unannounced": unannounced, "late warning": lateWarning, "slow link": slowLink, "busy": busyAfterResume(100 * time.Second),
 		"lost requests": func(m *gridtest.Machine) { m.Power.LostRequests = 2 },
@@ -278,7 +278,7 @@ func TestNightBackupOutlastsTheJob(t *testing.T) {
 }
 
 func TestNightFrozenUnitsContinueOnTheirPC(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	for _, byOwner := range []bool{false, true} {
 		t.Run(fmt.Sprint("by its owner: ", byOwner), func(t *testing.T) {
 			withAndWithoutServer(t, func(t *testing.T, o *nightOffice) {

@@ -127,7 +127,7 @@ func TestUnitBehindAnOverdueRunMovesToAnIdleAgent(t *testing.T) {
 
 // Alice has had the pool for two hours. Now Bob's units fill it, and she submits another job.
 func TestHeavyUsersFirstUnitsGetTheNextFreeCores(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	for name, test := range map[string]struct {
 		units uint64
@@ -230,7 +230,7 @@ func TestSmallJobGetsASlotBetweenUnitsOfAnyLength(t *testing.T) {
 
 // Each job is submitted when the result of the one before it has been downloaded, and that job has been sealed.
 func TestSlowLinksOneUnitJobsInARow(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	const count, unit, mostDelay = 300, time.Second, 3 * time.Second
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {

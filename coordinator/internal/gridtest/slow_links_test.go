@@ -97,7 +97,7 @@ func expectFiles(g *gridtest.Grid, j *gridtest.Job, size int) {
 }
 
 func TestSlowLinksResults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	for _, test := range []struct {
 		name        string
 		pool        site
@@ -132,7 +132,7 @@ func TestSlowLinksResults(t *testing.T) {
 // The time runs from the start of the submission until the units are done and the inputs have their replicas. The server's limit
 // applies from the job's admission, so it does not slow the upload.
 func TestSlowLinksInputs(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	const threeCopies = 3 * 1.01 // with the protocol's overhead
 	for _, test := range []struct {
@@ -217,7 +217,7 @@ func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 
 // Each case runs with three files, because a file's digest decides which agents hold it.
 func TestSlowLinksBranchSharedFile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	for name, sites := range map[string][]site{"only the coordinator": {branchOffice}, "mixed": mixedOffices} {
 		t.Run(name, func(t *testing.T) {
@@ -293,7 +293,7 @@ func hangFirst(g *gridtest.Grid, receives bool, bytes int64) <-chan *gridtest.Ma
 // One PC hangs after a quarter of a transfer. The time runs from the start of the submission until another PC has
 // accepted all units.
 func TestSlowLinksHungPeer(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	const size, mostDelay = 16 << 20, 65 * time.Second // A lease lasts for a minute.
 	sharedInput := func(g *gridtest.Grid) *gridtest.Job {

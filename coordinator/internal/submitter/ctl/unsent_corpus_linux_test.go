@@ -22,7 +22,7 @@ import (
 // sent, and a warning should name it. The others are correct, and should get no warning. project.txtar explains the format.
 func TestUnsentFileWarnings(t *testing.T) {
 	const casesOfEachKind, minNamed, maxWarned = 30, 27, 1
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	notShort(t)
 	for _, probe := range []string{
 		"gawk --version", "make --version", "sqlite3 --version", "gcc --version", "python3 -c 'import pandas'",

@@ -1,26 +1,26 @@
 """Runs one workload on a real grid and compares it with a local run. The Go tests start it, and kill an agent meanwhile."""
 
 import ctypes
+import importlib.metadata
 import json
 import os
 import sys
 import time
 from pathlib import Path
 
-import dask
-import dask.array
-import joblib
 import numpy as np
-import sklearn
-from sklearn.datasets import make_classification
-from sklearn.linear_model import LogisticRegression
-from sklearn.model_selection import GridSearchCV
 
 import idlegrid
 
-# All workloads on the grid get the same packages, so that the agents install them once.
-VERSIONS = {"dask-core": dask.__version__, "scikit-learn": sklearn.__version__, "numpy": np.__version__}
-OPTIONS = {"packages": [f"{name}={version}" for name, version in VERSIONS.items()], "exclude": ["pandas", "scipy", "joblib"]}
+
+def with_packages(*names):
+    """The workloads of one test get the same packages, so that the agents install them once."""
+    pins = [f"{name}={importlib.metadata.version(name.removesuffix('-core'))}" for name in names]
+    return {"packages": pins, "exclude": ["pandas", "scipy", "joblib"]}
+
+
+NUMPY = with_packages("numpy")
+LIBRARIES = with_packages("dask-core", "scikit-learn", "numpy")
 MODEL = """
 import importlib.metadata, importlib.resources, pathlib
 from random import random
@@ -49,24 +49,31 @@ def run_map():
     files = [f"sample-{n}.txt" for n in range(12)]
     for n, name in enumerate(files):
         np.savetxt(name, np.random.default_rng(n).random(50))
-    with idlegrid.Executor(**OPTIONS) as grid:
+    with idlegrid.Executor(**NUMPY) as grid:
         assert list(grid.map(spectrum, files)) == list(map(spectrum, files))
 
 
 def run_search():
+    import joblib
+    from sklearn.datasets import make_classification
+    from sklearn.linear_model import LogisticRegression
+    from sklearn.model_selection import GridSearchCV
+
     def scores():
         search = GridSearchCV(LogisticRegression(), {"C": [0.001, 0.01, 1]}, cv=4, scoring=lambda model, X, y: slowly(model.score(X, y)))
         return search.fit(*make_classification(1000, random_state=0)).cv_results_["mean_test_score"].tolist()
 
-    with joblib.parallel_config(backend="idlegrid", **OPTIONS):
+    with joblib.parallel_config(backend="idlegrid", **LIBRARIES):
         remote = scores()
     assert remote == scores() and len(set(remote)) > 1, remote
 
 
 def run_graph():
+    import dask.array
+
     squares = dask.array.arange(1200, chunks=100).map_blocks(slowly, dtype=int) ** 2
     graph = (squares - squares.max()).sum()
-    with idlegrid.Executor(**OPTIONS) as grid:
+    with idlegrid.Executor(**LIBRARIES) as grid:
         assert graph.compute(scheduler=grid) == graph.compute(scheduler="sync")
 
 
@@ -81,7 +88,7 @@ def run_monte_carlo():
     sys.path.insert(0, os.path.abspath("src"))
     import risk
     risk.DRAWS = 3
-    with idlegrid.Executor(**OPTIONS) as grid:
+    with idlegrid.Executor(**NUMPY) as grid:
         results = [result for _ in range(2) for result in grid.map(risk.simulate, range(100))]
     assert {label for label, _ in results} == {"risk 1.5"}, results[0]
     assert len({draw for _, draws in results for draw in draws}) == 2 * 100 * 3 * 2
@@ -130,7 +137,7 @@ def run_notebook():
 
 
 def run_endless():
-    with idlegrid.Executor(**OPTIONS) as grid:
+    with idlegrid.Executor(**NUMPY) as grid:
         grid.map(time.sleep, [500], name="endless")
         list(grid.map(time.sleep, [500]))
 
