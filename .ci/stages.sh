@@ -60,6 +60,7 @@ run_unless_passed_before() {
     touch "$scratch/$current_stage.skipped"
     return
   fi
+  rm -f "$passed/$digest" # A failure must not be skipped because of an earlier pass.
   "${@:2}" || return
   # A file that was edited meanwhile may not have been checked.
   if [ "$(digest_inputs "$@")" = "$digest" ]; then mkdir -p "$passed" && touch "$passed/$digest"; fi

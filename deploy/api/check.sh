@@ -40,7 +40,7 @@ exporter=$({ go env GOVERSION GOOS GOARCH CGO_ENABLED && cat deploy/api/go.{mod,
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/idlegrid-test/api-${exporter:0:12}
 mkdir -p "$cache"
 scratch=$(mktemp -d)
-trap 'rm -rf "$scratch"' EXIT
+trap 'rm -rf "$scratch" "$cache"/*.$$' EXIT
 
 # export_release COMMIT FILE writes a release's API to a file. An interrupted run leaves no partial file under that name.
 export_release() {
