@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,34 +14,37 @@ import (
 
 const seedVariable = "TEST_SEED"
 
-// sequences has the source of Seed for each running test. The key is the test's name, which a synctest bubble shares.
-var sequences = struct {
+// generators holds the generator of each running test, by the test's name.
+var generators = struct {
 	sync.Mutex
 	byTest map[string]*rand.PCG
 }{byTest: map[string]*rand.PCG{}}
 
+// nightlySeed replaces TEST_SEED for all tests of a process in the nightly suite.
+var nightlySeed = rand.Uint64()
+
 // Seed returns the next seed for a test's random choices. The seeds depend only on the test's name and on the variable
-// TEST_SEED. Its default is 1, but the nightly suite draws a new value for each test. A test that fails prints the value.
+// TEST_SEED. Its default is 1, but the nightly suite draws a new value. The test's log has the command that repeats the seeds.
+//
+// The sequence restarts when t ends. Consecutive synctest bubbles share a name, so they get the same seeds.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	sequences.Lock()
-	defer sequences.Unlock()
+	generators.Lock()
+	defer generators.Unlock()
 	name := t.Name()
-	if sequences.byTest[name] == nil {
+	if generators.byTest[name] == nil {
 		base, hash := baseSeed(t), fnv.New64a()
 		hash.Write([]byte(name))
-		sequences.byTest[name] = rand.NewPCG(base, hash.Sum64())
+		generators.byTest[name] = rand.NewPCG(base, hash.Sum64())
 		t.Cleanup(func() {
-			sequences.Lock()
-			defer sequences.Unlock()
-			delete(sequences.byTest, name)
-			if t.Failed() {
-				t.Logf("to repeat the random choices: %s=%s %s=%d go test -count 1 -run '%s'",
-					suiteVariable, selectedSuite(), seedVariable, base, runPattern(name))
-			}
+			generators.Lock()
+			defer generators.Unlock()
+			delete(generators.byTest, name)
 		})
+		t.Logf("to repeat the random choices: %s=%s %s=%d go test -count 1 %s -run '%s'",
+			suiteVariable, selectedSuite(), seedVariable, base, testedPackage(), runPattern(name))
 	}
-	return sequences.byTest[name].Uint64()
+	return generators.byTest[name].Uint64()
 }
 
 // Rand returns a source of random numbers with the test's next seed.
@@ -54,7 +58,7 @@ func baseSeed(t testing.TB) uint64 {
 	text := os.Getenv(seedVariable)
 	switch {
 	case text == "" && selectedSuite() == "nightly":
-		return rand.Uint64()
+		return nightlySeed
 	case text == "":
 		return 1
 	}
@@ -63,6 +67,15 @@ func baseSeed(t testing.TB) uint64 {
 		t.Fatalf("%s is %q, expected a whole number", seedVariable, text)
 	}
 	return seed
+}
+
+// testedPackage returns the import path of the package whose tests are running.
+func testedPackage() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "./..."
+	}
+	return strings.TrimSuffix(info.Path, ".test")
 }
 
 // runPattern returns the value of -run that selects only this test. It is safe between a shell's single quotes.

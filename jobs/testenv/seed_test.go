@@ -8,23 +8,22 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// failedTest is a test that has failed, and whose cleanup the caller runs.
-type failedTest struct {
+// seededTest records its log, and leaves its cleanup to the caller.
+type seededTest struct {
 	recorder
 	name, log string
 	cleanup   func()
 }
 
-func (f *failedTest) Name() string                    { return f.name }
-func (f *failedTest) Failed() bool                    { return true }
-func (f *failedTest) Cleanup(cleanup func())          { f.cleanup = cleanup }
-func (f *failedTest) Logf(format string, args ...any) { f.log += fmt.Sprintf(format, args...) }
+func (s *seededTest) Name() string                    { return s.name }
+func (s *seededTest) Cleanup(cleanup func())          { s.cleanup = cleanup }
+func (s *seededTest) Logf(format string, args ...any) { s.log += fmt.Sprintf(format, args...) }
 
-// runSeededTest runs a test that takes two seeds and fails.
-func runSeededTest(t *testing.T, name, suite, seed string) ([2]uint64, *failedTest) {
+// runSeededTest runs a test that takes two seeds.
+func runSeededTest(t *testing.T, name, suite, seed string) ([2]uint64, *seededTest) {
 	t.Setenv("TEST_SUITE", suite)
 	t.Setenv("TEST_SEED", seed)
-	test := &failedTest{recorder: recorder{TB: t}, name: name}
+	test := &seededTest{recorder: recorder{TB: t}, name: name}
 	seeds := [2]uint64{testenv.Seed(test), testenv.Seed(test)}
 	test.cleanup()
 	return seeds, test
@@ -52,10 +51,10 @@ func TestSeedsRepeatExceptInTheNightlySuite(t *testing.T) {
 	}
 }
 
-func TestFailedTestPrintsHowToRepeatItsSeeds(t *testing.T) {
+func TestLogShowsHowToRepeatTheSeeds(t *testing.T) {
 	const name = "TestA/owner's_PC_(1+1)"
 	drawn, test := runSeededTest(t, name, "nightly", "")
-	command := regexp.MustCompile(`TEST_SUITE=(\w+) TEST_SEED=(\d+) go test -count 1 -run '(.*)'$`).FindStringSubmatch(test.log)
+	command := regexp.MustCompile(`TEST_SUITE=(\w+) TEST_SEED=(\d+) go test -count 1 idlegrid/jobs/testenv -run '(.*)'$`).FindStringSubmatch(test.log)
 	if command == nil || command[3] != `^TestA$/^owner.s_PC_\(1\+1\)$` {
 		t.Fatalf("the test logged %q", test.log)
 	}

@@ -31,6 +31,7 @@
 // t.Run nor t.Parallel (Run does that), and no real sockets. memberlist and the order of goroutines are not
 // repeatable: assert bounds, not exact times. GRID_LOG=1 shows the machines' logs.
 //
-// A grid takes its seed from [idlegrid/jobs/testenv.Seed]. The seed decides the keys of agents and users, the lost packets and
-// g.Rand. A job's ID also depends on the second in which it is submitted.
+// A grid takes its seeds from [idlegrid/jobs/testenv.Seed]. They decide the keys of agents and users, the lost packets and
+// g.Rand. They do not decide the programs' own jitter and choice of peers, or the keys of the coordinator and of confidential jobs.
+// A job's ID decides its stewards. It depends on the second of the submission, and is random if gridctl submits the job.
 package gridtest

@@ -95,12 +95,12 @@ func New(t testing.TB) *Grid {
 	return NewSeeded(t, testenv.Seed(t))
 }
 
-// NewSeeded is New with a seed of the test's own.
+// NewSeeded is New with the test's own seed for g.Rand and the lost packets. The keys still come from [testenv.Seed].
 func NewSeeded(t testing.TB, seed uint64) *Grid {
 	t.Helper()
 	g := &Grid{
 		T: t, Net: simnet.New(latency, seed), Rand: rand.New(rand.NewPCG(seed, seed)),
-		keys: rand.New(rand.NewPCG(seed, 0)), log: slog.New(slog.DiscardHandler), runs: runs{work: Takes(100 * time.Millisecond)},
+		keys: testenv.Rand(t), log: slog.New(slog.DiscardHandler), runs: runs{work: Takes(100 * time.Millisecond)},
 	}
 	if os.Getenv("GRID_LOG") != "" {
 		g.log = slog.New(slog.NewTextHandler(t.Output(), nil))

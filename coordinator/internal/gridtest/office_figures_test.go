@@ -167,13 +167,18 @@ func TestOfficeReplays(t *testing.T) {
 			}
 			var rounds []float64 // the geometric mean of each round's slowdowns
 			var totalWaste float64
-			for range replaysPerScenario {
-				var slowdowns []float64
-				for _, path := range paths {
-					slowdown, waste := replay(t, path)
-					slowdowns, totalWaste = append(slowdowns, slowdown), totalWaste+waste
-				}
-				rounds = append(rounds, geometricMean(slowdowns))
+			for round := range replaysPerScenario {
+				t.Run(strconv.Itoa(round), func(t *testing.T) { // The name gives each round other keys.
+					var slowdowns []float64
+					for _, path := range paths {
+						slowdown, waste := replay(t, path)
+						slowdowns, totalWaste = append(slowdowns, slowdown), totalWaste+waste
+					}
+					rounds = append(rounds, geometricMean(slowdowns))
+				})
+			}
+			if t.Failed() {
+				return
 			}
 			t.Logf("figure: %s took %.2f times the bound (%.2f to %.2f), and wasted %.1f %%", name, geometricMean(rounds),
 				slices.Min(rounds), slices.Max(rounds), 100*totalWaste/float64(replaysPerScenario*len(paths)))
