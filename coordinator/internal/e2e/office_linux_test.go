@@ -31,7 +31,7 @@ const brokenHost = "pc-broken"
 // TestDelaysInAnOffice runs the Python example on five agents: one is broken, one is ten times slower, and one is paused in the
 // middle of a unit and never resumed.
 func TestDelaysInAnOffice(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	t.Parallel()
 	needMicromamba(t)
 	if _, err := directDelays(); err != nil { // It may take minutes, which must not count against the grid's time.

@@ -146,7 +146,7 @@ func quietNight(t *testing.T, s officeSetUp) {
 }
 
 func TestAlertsAreQuietInRecommendedOffice(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	quietNight(t, officeSetUp{policy: wakePolicy, storeOnly: true})
 }
 

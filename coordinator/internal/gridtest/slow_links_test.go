@@ -97,7 +97,7 @@ func expectFiles(g *gridtest.Grid, j *gridtest.Job, size int) {
 }
 
 func TestSlowLinksResults(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	for _, test := range []struct {
 		name        string
 		pool        site

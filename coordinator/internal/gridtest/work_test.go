@@ -373,7 +373,7 @@ func TestFaultsOfAgents(t *testing.T) {
 // TestLenderOfBefore: a steward lends a shard again that another lent since. What runs by that one's leases runs on where it
 // does, and nowhere else.
 func TestLenderOfBefore(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		away, back func(*gridtest.Grid, *gridtest.Machine)
 		lost       int // runs that do not come to their end each time

@@ -245,7 +245,7 @@ func TestReadKeyRefuses(t *testing.T) {
 }
 
 func TestEncryptedKey(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("scrypt takes seconds and 1 GiB")
 	}
