@@ -34,7 +34,7 @@ func Seed(t testing.TB) uint64 {
 	name := t.Name()
 	if generators.byTest[name] == nil {
 		base, hash := baseSeed(t), fnv.New64a()
-		hash.Write([]byte(name))
+		_, _ = hash.Write([]byte(name)) // never fails
 		generators.byTest[name] = rand.NewPCG(base, hash.Sum64())
 		t.Cleanup(func() {
 			generators.Lock()
