@@ -121,7 +121,10 @@ func testIdleTimeReset(t *testing.T, locked bool, within time.Duration) {
 				}
 			})
 		}
-		o.awaitRuns(o.submit(5, 10*time.Second), within)
+		j := o.submit(5, 10*time.Second)
+		// The limit starts at the resume. The woken PCs may become the job's stewards, and then grant no lease for 20 s.
+		o.until(time.Minute, "a PC wakes", func() bool { return len(o.awake()) > 0 })
+		o.awaitRuns(j, within)
 		if woken := o.total().ByPacket; woken > peer.Copies {
 			t.Errorf("%d PCs were woken", woken)
 		}
