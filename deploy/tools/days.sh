@@ -16,7 +16,7 @@ simulate() {
   local test=$1 seed=$2 begun=$SECONDS status=0 dir log
   dir=$(mktemp -d -p "$tmp") || return
   log=$logs/day-$seed-$test-$(date +%Y%m%dT%H%M%S).log # A seed does not repeat exactly, so a second run must not replace the log.
-  if TMPDIR=$dir TEST_SUITE=nightly GOMAXPROCS=1 GRID_LOG=1 CHAOS_HOURS=24 CHAOS_SEED=$seed CHAOS_SEEDS=1 \
+  if TMPDIR=$dir TEST_SUITE=nightly TEST_SEED=$seed GOMAXPROCS=1 GRID_LOG=1 CHAOS_HOURS=24 CHAOS_SEED=$seed CHAOS_SEEDS=1 \
     "$tmp/simulate" -test.timeout 60m -test.v -test.run "^$test\$" >"$log" 2>&1 && grep -q '^--- PASS' "$log"; then
     echo "day $seed, $test: $(sed -n 's/.*_test\.go:[0-9]*: summary: //p' "$log"), in $((SECONDS - begun)) s"
     rm "$log"

@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
 	"os"
@@ -13,6 +14,9 @@ import (
 )
 
 const seedVariable = "TEST_SEED"
+
+// settingName matches the variables that select a test's cases or size. Without them, a repeated test may run nothing.
+var settingName = regexp.MustCompile(`^((CHAOS|GRID|OFFICE|WEEK)_\w+|E2E_CHURN|E2E_KILLS|FIGURES)$`)
 
 // generators holds the generator of each running test, by the test's name.
 var generators = struct {
@@ -41,8 +45,9 @@ func Seed(t testing.TB) uint64 {
 			defer generators.Unlock()
 			delete(generators.byTest, name)
 		})
-		t.Logf("to repeat the random choices: %s=%s %s=%d go test -count 1 %s -run '%s'",
-			suiteVariable, selectedSuite(), seedVariable, base, testedPackage(), runPattern(name))
+		if _, isBenchmark := t.(*testing.B); !isBenchmark {
+			t.Logf("to repeat the random choices: %s", repeatCommand(name, base))
+		}
 	}
 	return generators.byTest[name].Uint64()
 }
@@ -67,6 +72,18 @@ func baseSeed(t testing.TB) uint64 {
 		t.Fatalf("%s is %q, expected a whole number", seedVariable, text)
 	}
 	return seed
+}
+
+// repeatCommand returns the shell command that runs one test again, with the same seed and settings.
+func repeatCommand(test string, seed uint64) string {
+	var settings strings.Builder
+	for _, variable := range os.Environ() {
+		if name, value, _ := strings.Cut(variable, "="); settingName.MatchString(name) {
+			fmt.Fprintf(&settings, "%s=%q ", name, value)
+		}
+	}
+	return fmt.Sprintf("%s%s=%s %s=%d go test -count 1 %s -run '%s'",
+		settings.String(), suiteVariable, selectedSuite(), seedVariable, seed, testedPackage(), runPattern(test))
 }
 
 // testedPackage returns the import path of the package whose tests are running.

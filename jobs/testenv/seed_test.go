@@ -3,6 +3,7 @@ package testenv_test
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"idlegrid/jobs/testenv"
@@ -60,6 +61,15 @@ func TestLogShowsHowToRepeatTheSeeds(t *testing.T) {
 	}
 	if repeated, _ := runSeededTest(t, name, command[1], command[2]); repeated != drawn {
 		t.Errorf("%s gives %v, expected %v", command[0], repeated, drawn)
+	}
+}
+
+func TestRepeatCommandKeepsTheSettingsOfTests(t *testing.T) {
+	t.Setenv("CHAOS_SEED", "41000")
+	t.Setenv("API_TOKEN", "secret")
+	_, test := runSeededTest(t, "TestChaos/41000", "nightly", "")
+	if !strings.Contains(test.log, ` CHAOS_SEED="41000" `) || strings.Contains(test.log, "secret") {
+		t.Errorf("the test logged %q", test.log)
 	}
 }
 
