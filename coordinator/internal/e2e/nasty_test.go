@@ -42,7 +42,7 @@ var nastyUnits = []struct{ does, reason string }{
 // TestNastyUnits runs units that do what they should not, next to good ones. Each ends as it should, the same on the
 // grid as on one machine, and no agent ends.
 func TestNastyUnits(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always)
 	job := g.nastyJob()

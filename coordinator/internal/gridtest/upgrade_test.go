@@ -236,7 +236,7 @@ func TestUpgradeYieldsToAReturningOwner(t *testing.T) {
 }
 
 func TestUpgradeStopsLongUnitsOnlyAfterADay(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	gridtest.Long(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		m := o.Add(peer.AlwaysOn)

@@ -141,7 +141,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // TestUnprivileged repeats this package's tests as an ordinary user with the working files on a disk. The other tests
 // usually keep them in memory.
 func TestUnprivileged(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	dir, err := os.MkdirTemp("/var/tmp", "idlegrid-test-") // a real disk, as agents have
 	must(t, err)
 	defer os.RemoveAll(dir)
