@@ -144,14 +144,14 @@ func TestP4PartitionHeals(t *testing.T) {
 		few, many := g.Agents[:8], append(slices.Clone(g.Agents[8:]), g.Coordinator)
 		g.Partition(few, many)
 		time.Sleep(2 * time.Minute)
-		for i, side := range [][]*gridtest.Machine{few, many[:12]} {
-			if n := side[0].Eligible(); n != len(side) {
-				t.Errorf("side %d sees %d agents, has %d", i, n, len(side))
-			}
+		for i, side := range [][]*gridtest.Machine{few, many} {
 			if n := ranSince(j, side, time.Minute); n == 0 {
-				t.Errorf("side %d ran nothing in the last minute of the partition", i)
+				t.Errorf("side %d ran nothing in the second minute of the partition", i)
 			}
 		}
+		g.Eventually(gridtest.DetectionTime(len(many)), "each side sees only its own agents", func() bool {
+			return few[0].Eligible() == 8 && many[0].Eligible() == 12
+		})
 		g.Heal()
 		healed := time.Now()
 		j.Await(converge)
