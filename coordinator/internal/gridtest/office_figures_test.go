@@ -168,7 +168,7 @@ func TestOfficeReplays(t *testing.T) {
 			var rounds []float64 // the geometric mean of each round's slowdowns
 			var totalWaste float64
 			for round := range replaysPerScenario {
-				t.Run(strconv.Itoa(round), func(t *testing.T) { // The name gives each round other keys.
+				t.Run(strconv.Itoa(round), func(t *testing.T) { // The name gives each round different keys.
 					var slowdowns []float64
 					for _, path := range paths {
 						slowdown, waste := replay(t, path)
@@ -177,7 +177,7 @@ func TestOfficeReplays(t *testing.T) {
 					rounds = append(rounds, geometricMean(slowdowns))
 				})
 			}
-			if t.Failed() {
+			if len(rounds) < replaysPerScenario { // A round has failed, or -run has selected only some.
 				return
 			}
 			t.Logf("figure: %s took %.2f times the bound (%.2f to %.2f), and wasted %.1f %%", name, geometricMean(rounds),
