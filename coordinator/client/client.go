@@ -24,6 +24,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/notice"
@@ -43,9 +44,10 @@ type Options struct {
 
 // Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
 type Client struct {
-	grid   *gridclient.Client
-	notify func(notice.Notice)
-	allow  []string
+	grid    *gridclient.Client
+	notify  func(notice.Notice)
+	allow   []string
+	answers offer.Answers
 }
 
 // Login redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
@@ -67,7 +69,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{grid: g, notify: notice.AsText(o.Notify), allow: o.Allow}, nil
+	return &Client{grid: g, notify: notice.AsText(o.Notify), allow: o.Allow, answers: offer.AnswersOf(o.Login)}, nil
 }
 
 // Close closes the connections and deletes temporary files. Jobs keep running.
@@ -75,8 +77,11 @@ func (c *Client) Close() error { return c.grid.Close() }
 
 // Submit checks a job.yaml, solves its packages, uploads its files and submits it. Mistakes in the file are returned as
 // manifest.Problems. Submit refuses a job that sources or imports a file which looks private, unless its inputs name that file.
+// It sends the folder's other files if the job has send_folder, or as far as this login's user has agreed to that in gridctl.
 func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
-	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{Notify: c.notify, Allow: c.allow, OnEntries: c.noteMissing})
+	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{
+		Notify: c.notify, Allow: c.allow, OnEntries: c.noteMissing, Folder: draft.FolderOptions{Answers: c.answers},
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -59,6 +59,8 @@ type Job struct {
 	Named     []string        // folders that the units get anyway
 	HasInputs map[string]bool // folders that exist in some units because of their files
 	InInputs  []string        // empty folders inside the folders whose files are sent
+	// Others are folders that the user has agreed to send. They exist if there is room, even if the job seems to create them.
+	Others []string
 	// DeliveryOf describes a folder's history. Without it, all are Untouched.
 	DeliveryOf func(name string) Delivery
 	// Room is the number of bytes that the selected names may take; see Size.
@@ -75,11 +77,14 @@ const (
 	AtTop
 	Empty
 	Subfolder
+	Other
 )
 
 // String returns a phrase for users.
 func (r Reason) String() string {
-	return [...]string{"mentioned by the job", "an empty folder of the inputs", "in the job's folder", "an empty folder", "in a mentioned folder"}[r]
+	return [...]string{
+		"mentioned by the job", "an empty folder of the inputs", "in the job's folder", "an empty folder", "in a mentioned folder", "in the job's folder",
+	}[r]
 }
 
 // Folder is a selected folder.
@@ -120,6 +125,10 @@ func Select(j Job) Selection {
 		if s.mentions().creatingOf(path.Base(name))&created == 0 {
 			s.found = append(s.found, Folder{name, InInput})
 		}
+	}
+	byDepth := func(a, b string) int { return cmp.Compare(strings.Count(a, "/"), strings.Count(b, "/")) }
+	for _, name := range slices.SortedStableFunc(slices.Values(j.Others), byDepth) {
+		s.found = append(s.found, Folder{name, Other})
 	}
 	s.fit()
 	s.Listed = slices.Compact(slices.Sorted(slices.Values(s.Listed)))
@@ -209,7 +218,7 @@ func (s *selector) examine(parent candidate, e fs.DirEntry) (c candidate, ok boo
 
 // isEnvironment skips the nested folders that hold inputs, because a job may have thousands.
 func (s *selector) isEnvironment(dir string) bool {
-	return (!s.HasInputs[dir] || path.Dir(dir) == ".") && isEnvironment(s.FS, dir)
+	return (!s.HasInputs[dir] || path.Dir(dir) == ".") && IsEnvironment(s.FS, dir)
 }
 
 func (s *selector) isTopLevel(name string) bool {
@@ -258,17 +267,18 @@ const searchFactor = 4
 func (s *selector) fit() {
 	priority := func(f Folder) Reason {
 		if s.HasInputs[f.Path] { // The units that have files in it get it anyway.
-			return Subfolder + 1
+			return Other + 1
 		}
 		return f.Reason
 	}
 	s.found = slices.DeleteFunc(s.found, func(f Folder) bool { return s.HasInputs[f.Path] && !s.isTopLevel(f.Path) })
 	slices.SortStableFunc(s.found, func(a, b Folder) int { return cmp.Compare(priority(a), priority(b)) })
-	kept, room := map[string]Folder{}, s.Room
+	kept, isSeen, room := map[string]Folder{}, map[string]bool{}, s.Room
 	for _, f := range s.found {
-		if _, isKept := kept[f.Path]; isKept || s.isNamed[f.Path] {
+		if isSeen[f.Path] || s.isNamed[f.Path] {
 			continue
 		}
+		isSeen[f.Path] = true
 		parent := path.Dir(f.Path)
 		_, replacesParent := kept[parent]
 		if replacesParent = replacesParent && !s.isTopLevel(parent); replacesParent {

@@ -50,8 +50,8 @@ func isToolFolder(name string) bool {
 	return slices.Contains([]string{"__pycache__", ".git", ".hg", ".svn"}, name) || strings.HasPrefix(name, "parallel-results-")
 }
 
-// isEnvironment reports whether a folder holds installed packages, and so has thousands of subfolders.
-func isEnvironment(fsys fs.FS, dir string) bool {
+// IsEnvironment reports whether a folder holds installed packages, and so has thousands of subfolders.
+func IsEnvironment(fsys fs.FS, dir string) bool {
 	_, err := fs.Stat(fsys, path.Join(dir, "pyvenv.cfg"))
 	return err == nil || path.Base(dir) == "node_modules" || isFolder(fsys, path.Join(dir, "conda-meta"))
 }

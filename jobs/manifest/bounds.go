@@ -188,7 +188,7 @@ func (m *Manifest) checkOptions() string {
 		return "outputs, platforms: expected UTF-8 text without NUL"
 	case !validTexts(m.RequiredOutputs) || !validTexts(m.RestartFiles):
 		return "required_outputs, restart_files: expected UTF-8 text without NUL"
-	case slices.ContainsFunc(m.Folders, func(name string) bool { return !validPath(name) }):
+	case slices.ContainsFunc(m.Folders, func(name string) bool { return !IsValidPath(name) }):
 		return "folders: expected clean relative paths"
 	case m.Priority < -MaxPriority || m.Priority > MaxPriority:
 		return "priority: expected -100 to 100"

@@ -29,6 +29,7 @@ type Definition struct {
 	Keep         string
 	Cores        uint
 	Reuse        bool
+	SendFolder   *bool
 	Retries      string
 	MaxFailures  string
 	SuccessCodes []string
@@ -97,13 +98,17 @@ func (d *Definition) keys() []key {
 	for _, c := range u.Parameters {
 		parameters = append(parameters, key{c.Name, c.Values})
 	}
-	var reuse bareWord
+	var reuse, sendFolder bareWord
+	if d.SendFolder != nil {
+		sendFolder = bareWord(strconv.FormatBool(*d.SendFolder))
+	}
 	if d.Reuse {
 		reuse = "true"
 	}
 	keys := append([]key{{"name", d.Name}, {"command", d.Command}, {"env", env}}, d.Packages.keys()...)
 	return withoutEmpty(append(keys, []key{
 		{"inputs", d.Inputs},
+		{"send_folder", sendFolder},
 		{"folders", d.Folders},
 		{"group", d.Group},
 		{"memory", d.Memory},

@@ -46,7 +46,7 @@ func cleanPath(p string) (string, error) {
 		return "", fault("has a backslash", "separate folders by /")
 	case clean == ".." || strings.HasPrefix(clean, "../"):
 		return "", fault("leaves the job's folder", outsideHint)
-	case clean != "." && !validPath(clean):
+	case clean != "." && !IsValidPath(clean):
 		return "", fault(fmt.Sprintf("is no path that works everywhere: at most %d bytes, none invisible", MaxPath), "")
 	}
 	return clean, nil

@@ -46,8 +46,8 @@ type Input struct {
 	Blob       jobs.Blob
 	Role       Role
 	Executable bool
-	// Imported marks a file that job.yaml does not name: a module that its script imports, or a companion file. It does not affect
-	// the units' seeds.
+	// Imported marks a file that job.yaml does not name: a module that its script imports, a companion file, or another file of
+	// its folder. It does not affect the units' seeds.
 	Imported bool
 	// CompanionOf, if set, also gives a per-unit file to each unit that has a file with this Stem. On a shared file, it keeps
 	// the file out of the seeds of a job that reuses results.
@@ -154,7 +154,7 @@ type entryChecker struct {
 
 func (c *entryChecker) check(in Input) error {
 	switch {
-	case !validPath(in.Path):
+	case !IsValidPath(in.Path):
 		return jobs.Errorf(jobs.Invalid, "input %q: expected a clean relative path", yamlfile.Clip(in.Path))
 	case len(c.prefixes) > 0 && c.prefixes[len(c.prefixes)-1] >= in.Path:
 		return jobs.Errorf(jobs.Invalid, "input %q: expected ascending order, each path once", yamlfile.Clip(in.Path))
@@ -175,9 +175,9 @@ func tooManyInputs(n int) error {
 	return jobs.Errorf(jobs.Invalid, "%d inputs, at most %d are allowed", n, MaxInputs)
 }
 
-// validPath accepts what is one and the same file for every system: no "..", no backslash, nothing
+// IsValidPath reports whether an input's path names the same file on every system: it has no "..", no backslash, and nothing
 // invisible.
-func validPath(p string) bool {
+func IsValidPath(p string) bool {
 	return len(p) <= MaxPath && p != "." && fs.ValidPath(p) && utf8.ValidString(p) &&
 		!strings.ContainsRune(p, '\\') && strings.IndexFunc(p, unicode.IsControl) < 0
 }

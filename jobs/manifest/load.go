@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
@@ -60,7 +61,8 @@ type Spec struct {
 
 	followed    calls.List        // see Followed
 	allowed     []allowedFolder   // see Options.Allow
-	implicit    map[string]bool   // inputs that job.yaml does not name: Imports and companion files
+	implicit    map[string]bool   // inputs that job.yaml does not name: Imports, companion files and others
+	others      map[string]bool   // the files of Options.OtherFiles
 	called      map[string]bool   // those of Imports that a command runs or sources
 	entries     map[string]string // see Source.Entry
 	valueFiles  map[string]int64  // the sizes of the files whose rows or lines are the units' values
@@ -129,15 +131,17 @@ func (o Options) load(r *yamlfile.Reader, body ast.Node, dir string) (*Spec, err
 	}
 	defer d.close()
 	l := loader{
-		Reader: r, dir: d, options: o, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
+		Reader: r, dir: d, options: o, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{}, isRead: map[string]bool{},
 		spec: &Spec{
 			Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{},
 			implicit: map[string]bool{}, companionOf: map[string]string{}, entries: map[string]string{}, valueFiles: map[string]int64{},
-			called: map[string]bool{},
+			called: map[string]bool{}, others: map[string]bool{},
 		},
 	}
 	l.job(yamlfile.Field{Node: body})
-	if len(r.Problems) > 0 {
+	if l.abort != nil {
+		return nil, l.abort
+	} else if len(r.Problems) > 0 {
 		return nil, r.Problems.Sorted()
 	}
 	return l.spec, nil
@@ -172,10 +176,14 @@ type loader struct {
 
 	origins map[string]origin // by column
 
-	emptyFolders []emptyFolder  // that inputs names
-	scripts      []folders.Code // that the job runs or imports
-	scriptText   string         // of all those scripts
+	emptyFolders []emptyFolder   // that inputs names
+	scripts      []folders.Code  // that the job runs or imports
+	scriptText   strings.Builder // of all those scripts
+	isRead       map[string]bool // those scripts
+	otherFolders []string        // see Options.OtherFiles
 	skipped      []skippedFiles
+
+	abort error // of Options.OtherFiles; it is not a mistake in job.yaml
 }
 
 // Keys returns the top-level keys of a job.yaml.
@@ -184,6 +192,7 @@ func Keys() []string {
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
 		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare", "group", "restart_files",
+		"send_folder",
 	}
 }
 
@@ -230,6 +239,9 @@ func (l *loader) job(top yamlfile.Field) {
 	l.warnOfStdinName()
 	l.reuse(f["reuse"])
 	l.companions()
+	l.otherFiles(f["send_folder"])
+	l.noteUnfollowed()
+	l.numberReusedUnits()
 	l.folders(f["folders"])
 	l.listFiles(f["units"])
 	l.size(f)

@@ -70,7 +70,8 @@ func (l *loader) unitCommand() calls.Job {
 }
 
 // noteUnfollowed points out the calls whose scripts or packages the units may lack.
-func (l *loader) noteUnfollowed(list calls.List) {
+func (l *loader) noteUnfollowed() {
+	list := l.spec.followed
 	if len(list.Activated) > 0 && l.spec.environment == nil {
 		l.note("%s", activationNote(list.Activated[0]))
 	}

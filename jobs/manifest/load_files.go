@@ -72,7 +72,7 @@ func (l *loader) checkFile(name string) error {
 	if err != nil {
 		return err
 	}
-	if !validPath(name) {
+	if !IsValidPath(name) {
 		return fault("has a name that does not work everywhere", "rename the file")
 	}
 	l.spec.sizes[name] = info.Size()

@@ -25,7 +25,7 @@ type emptyFolder struct {
 // folders decides which folders exist in a unit without any input: those that job.yaml names, and those that package folders selects.
 func (l *loader) folders(f yamlfile.Field) {
 	l.detectOutputFolders()
-	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes}
+	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes, Others: l.otherFolders}
 	if l.options.TopLevelFolders {
 		job.Unmentioned = folders.TopLevel
 	}
@@ -73,7 +73,7 @@ func (l *loader) selectFolders(job folders.Job) {
 	isNeeded := len(j.Folders) > 0
 	l.spec.FolderReasons = map[string]string{}
 	for _, f := range selection.Folders {
-		if validPath(f.Path) {
+		if IsValidPath(f.Path) {
 			j.Folders, l.spec.FolderReasons[f.Path] = append(j.Folders, f.Path), f.Reason.String()
 			isNeeded = isNeeded || f.Reason != folders.Empty
 		}

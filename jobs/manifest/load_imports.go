@@ -20,20 +20,7 @@ func (l *loader) imports() {
 	if len(l.Problems) > 0 {
 		return
 	}
-	var text strings.Builder
-	isRead := map[string]bool{}
-	project := imports.Project{IsFile: l.newFileCheck(), Read: func(name string) []byte {
-		source, err := l.readCode(name)
-		if err != nil {
-			l.note("%s %v, so the modules that it imports are not sent", name, err)
-		} else if !isRead[name] {
-			l.spec.Scripts, isRead[name] = append(l.spec.Scripts, name), true
-			start := text.Len()
-			text.Write(source[:min(len(source), maxScript-start)])
-			l.addScript(name, text.String()[start:])
-		}
-		return source
-	}}
+	project := imports.Project{IsFile: l.newFileCheck(), Read: l.readScript}
 	list := l.followCommands(project.IsFile)
 	l.spec.followed = list
 	for _, c := range list.Calls {
@@ -42,15 +29,27 @@ func (l *loader) imports() {
 	// A compiled program is sent only if the job names it, because a script may build its own.
 	list.Calls = slices.DeleteFunc(slices.Clone(list.Calls), func(c calls.Call) bool { return c.Language == "" && !l.isSent(c.Script) })
 	loaded := project.LoadedBy(list.Calls...)
-	loaded = append(loaded, project.LoadedBy(l.scriptsNamedIn(append(l.shellTexts(), text.String()))...)...)
+	loaded = append(loaded, project.LoadedBy(l.namedScripts()...)...)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
 		l.addImport(name)
 	}
 	l.checkCalledScripts(list.Calls)
-	l.noteUnfollowed(list)
-	l.scriptText = text.String()
 	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
+}
+
+// readScript returns the code of a script that the job runs or imports, and records it.
+func (l *loader) readScript(name string) []byte {
+	source, err := l.readCode(name)
+	if err != nil {
+		l.note("%s %v, so the modules that it imports are not sent", name, err)
+	} else if !l.isRead[name] {
+		l.spec.Scripts, l.isRead[name] = append(l.spec.Scripts, name), true
+		start := l.scriptText.Len()
+		l.scriptText.Write(source[:min(len(source), maxScript-start)])
+		l.addScript(name, l.scriptText.String()[start:])
+	}
+	return source
 }
 
 func (l *loader) addScript(name, text string) {
@@ -136,12 +135,12 @@ func (l *loader) shellTexts() (texts []string) {
 	return append(texts, script)
 }
 
-// scriptsNamedIn returns the scripts among the listed inputs that some texts name. They may run in a way that is not a known call, as
+// namedScripts returns the scripts among the shared inputs that the job's code names. They may run in a way that is not a known call, as
 // through Python's subprocess.
-func (l *loader) scriptsNamedIn(texts []string) (scripts []calls.Call) {
+func (l *loader) namedScripts() (scripts []calls.Call) {
 	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`|&;<>()[]"',`, r) }
 	isFound := map[string]bool{}
-	for _, text := range texts {
+	for _, text := range append(l.shellTexts(), l.scriptText.String()) {
 		for word := range strings.FieldsFuncSeq(text, isSeparator) {
 			if name := path.Clean(word); l.shared[name] != "" && !isFound[name] && calls.HasScriptExtension(name) {
 				scripts, isFound[name] = append(scripts, calls.Call{Script: name}), true

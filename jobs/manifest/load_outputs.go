@@ -52,7 +52,7 @@ func (l *loader) writtenFiles(key string, item yamlfile.Field, example string) (
 // into it.
 func (l *loader) detectOutputFolders() {
 	j := &l.spec.Job
-	text := strings.Join(j.Args, " ") + "\n" + l.scriptText
+	text := strings.Join(j.Args, " ") + "\n" + l.scriptText.String()
 	creations := strings.Join(folders.Creations(text), "\n")
 	if slices.ContainsFunc(j.Outputs, func(entry string) bool {
 		return !isGlob(entry) && (strings.Contains(text, entry+"/") || strings.Contains(creations, entry))

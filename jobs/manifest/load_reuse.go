@@ -29,7 +29,12 @@ func (l *loader) reuse(f yamlfile.Field) {
 		l.Wrong(f, fmt.Sprintf("works for at most %d units, and the job has %d", MaxReusedUnits, j.Units), "let each unit do more of the work")
 	}
 	j.Features = append(j.Features, featureReuse)
-	if len(l.table.Columns) == 0 {
+}
+
+// numberReusedUnits gives the units of a job with reuse their numbers, if its command or files mention them.
+func (l *loader) numberReusedUnits() {
+	j := &l.spec.Job
+	if !j.Reuses() || len(l.table.Columns) == 0 {
 		return
 	}
 	texts := slices.Clone(j.Args)
@@ -40,7 +45,7 @@ func (l *loader) reuse(f yamlfile.Field) {
 	for _, c := range l.table.Columns { // A value may be a whole command.
 		texts = append(texts, c.Values...)
 	}
-	mentioned := slices.ContainsFunc(append(texts, l.scriptText), func(text string) bool { return strings.Contains(text, unitVariable) }) ||
+	mentioned := slices.ContainsFunc(append(texts, l.scriptText.String()), func(text string) bool { return strings.Contains(text, unitVariable) }) ||
 		l.runsNative() && l.anySharedInput(func(data []byte) bool { return bytes.Contains(data, []byte(unitVariable)) })
 	i, set := slices.BinarySearchFunc(j.Env, unitVariable, func(v EnvVar, name string) int { return strings.Compare(v.Name, name) })
 	if mentioned && !set && l.runsNative() {

@@ -67,7 +67,7 @@ func (l *loader) code() string {
 		lines = append(lines, v.Value)
 	}
 	// A script has no placeholders, so its ${ is escaped as in job.yaml.
-	return strings.Join(append(lines, strings.ReplaceAll(l.scriptText, "${", "$${")), "\n")
+	return strings.Join(append(lines, strings.ReplaceAll(l.scriptText.String(), "${", "$${")), "\n")
 }
 
 // inputsMention searches the shared inputs and the WebAssembly program for a variable's name. A compiled program has no

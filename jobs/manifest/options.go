@@ -22,6 +22,9 @@ type Options struct {
 	TopLevelFolders bool
 	// DeliveryOf is that of folders.Job. The job has its name, command and calls by then.
 	DeliveryOf func(job *Spec, folder string) folders.Delivery
+	// OtherFiles returns the further files and folders of Spec.Dir that all units get. setting is the key send_folder, or nil. The job has
+	// its calls, outputs, group and Sources by then. Without the function, a job that sets the key to true is refused.
+	OtherFiles func(job *Spec, setting *bool) (files, folders []string, err error)
 }
 
 // WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet

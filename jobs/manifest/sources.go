@@ -19,6 +19,7 @@ const (
 	SourceValues                      // its rows or lines are the units' values
 	SourceSplit                       // its blocks are the units' inputs
 	SourceCalled                      // a command or a shell script runs or sources it
+	SourceOther                       // it goes with the rest of the job's folder
 )
 
 // Source is a file of the submitter whose contents a job carries.
@@ -83,6 +84,9 @@ func (s *Spec) source(name string, size int64) Source {
 	}
 	if _, isImport := slices.BinarySearch(s.Imports, name); isImport {
 		return Source{Path: name, Size: size, Kind: SourceImported}
+	}
+	if s.others[name] {
+		return Source{Path: name, Size: size, Kind: SourceOther}
 	}
 	if s.implicit[name] {
 		return Source{Path: name, Size: size, Kind: SourceCompanion}

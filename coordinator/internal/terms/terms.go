@@ -85,6 +85,23 @@ func Timeout(m *manifest.Manifest) string {
 	return m.Timeout.String() + " a unit"
 }
 
+func someFiles(paths []string) string {
+	return program.Count(len(paths), "file") + ", such as " + Words(paths[:min(len(paths), 3)])
+}
+
+// isCompanion reports whether an added file is named after a file that the job lists. The inputs are sorted, and do not record why a
+// shared file was added.
+func isCompanion(added manifest.Input, inputs []manifest.Input) bool {
+	stem := added.Stem()
+	i, _ := slices.BinarySearchFunc(inputs, stem, func(in manifest.Input, stem string) int { return strings.Compare(in.Path, stem) })
+	for ; i < len(inputs) && strings.HasPrefix(inputs[i].Path, stem); i++ {
+		if in := inputs[i]; !in.Imported && (in.Path == stem || in.Stem() == stem) {
+			return true
+		}
+	}
+	return false
+}
+
 // Options returns a row for each optional setting that the job uses.
 func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add := func(used bool, name string, value any) {
@@ -93,13 +110,15 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 		}
 	}
 	packages, size := 0, int64(0)
-	var imports, companions []string
+	var imports, companions, others []string
 	for _, in := range inputs {
 		switch {
 		case in.Imported && calls.HasScriptExtension(in.Path):
 			imports = append(imports, in.Path)
-		case in.Imported || in.CompanionOf != "":
+		case in.CompanionOf != "" || in.Imported && isCompanion(in, inputs):
 			companions = append(companions, in.Path)
+		case in.Imported:
+			others = append(others, in.Path)
 		}
 		if in.Role == manifest.RolePackage {
 			packages, size = packages+1, size+in.Blob.Size
@@ -113,7 +132,8 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(len(m.RequiredOutputs) > 0, "required outputs", Words(m.RequiredOutputs))
 	add(len(m.RestartFiles) > 0, "restart files", Words(m.RestartFiles))
 	add(len(imports) > 0, "imports", Words(imports))
-	add(len(companions) > 0, "companion files", program.Count(len(companions), "file")+", such as "+Words(companions[:min(len(companions), 3)]))
+	add(len(companions) > 0, "companion files", someFiles(companions))
+	add(len(others) > 0, "other files", someFiles(others))
 	add(len(m.Folders) > 0, "folders", Words(m.Folders))
 	add(m.Reuses() && !m.IsSubset(), "reuse", "yes")
 	add(m.IsSubset(), "reuse", "yes; the job has only the changed units")

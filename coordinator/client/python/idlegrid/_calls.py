@@ -38,6 +38,7 @@ class Function:
     chosen: list[Attachment]  # those that the user has put in inputs= or passed as arguments; this package has added the others
     folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
+    has_whole_folder: bool = False  # Its calls need no trial runs.
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:

@@ -50,6 +50,7 @@ class Executor(concurrent.futures.Executor):
         computer sleeps.
     initializer, initargs: a function and its arguments, called in each process on the PCs before it runs the first call of a function.
     env: the environment variables to send: their names, or a mapping from names to values.
+    send_folder: also send the other files of the current folder, except hidden and private ones. By default, a terminal asks once.
     replace_files: let the files that calls write overwrite files with other contents in the current folder.
     exclude: packages that are not installed on the PCs, although the calls' code imports them.
     allow: folders outside the current one from which files may be sent.
@@ -69,9 +70,10 @@ class Executor(concurrent.futures.Executor):
         retries: int | None = None, group: str | None = None, platforms: str | Iterable[str] = (), packages: str | Iterable[str] = (),
         wheels: PathLike | Iterable[PathLike] = (), exclude: str | Iterable[str] = (), inputs: PathLike | Iterable[PathLike] = (),
         allow: PathLike | Iterable[PathLike] = (), trust_results: bool = False, local: bool = False, context: str | None = None,
-        progress: bool = True,
+        progress: bool = True, send_folder: bool | None = None,
     ) -> None:
-        for name, switch in {"trust_results": trust_results, "replace_files": replace_files}.items():
+        switches = {"trust_results": trust_results, "replace_files": replace_files, "send_folder": send_folder is not None and send_folder}
+        for name, switch in switches.items():
             if not isinstance(switch, bool):
                 raise TypeError(f"{name} must be True or False, not {switch!r}")
         if max_workers is not None and operator.index(max_workers) <= 0:
@@ -86,7 +88,8 @@ class Executor(concurrent.futures.Executor):
             "retries": retries, "group": group, "platforms": _as_list(platforms) or None, "env": variables.for_job_file() or None,
         }
         access, input_patterns = FileAccess(_as_list(allow)), _as_list(inputs)
-        for_calls = Settings(access, access.locate_inputs(input_patterns), variables,
+        destination = Destination(local, context, group)
+        for_calls = Settings(access, access.locate_inputs(input_patterns), send_folder, destination, variables,
                              initializer and functools.partial(initializer, *initargs), is_public=group is None and not local,
                              leaves_windows=IS_WINDOWS and not local and settings["platforms"] != ["win-64"])
         wheel_patterns = _as_list(wheels)
@@ -102,8 +105,7 @@ class Executor(concurrent.futures.Executor):
         except BaseException:
             self._server.close()
             raise
-        self._sent = Sent(self._server, self._progress, variables.names, Destination(local, context, group),
-                          access, input_patterns + wheel_patterns, wheel_files)
+        self._sent = Sent(self._server, self._progress, variables.names, destination, access, input_patterns + wheel_patterns, wheel_files)
         self._preparer = Preparer(self._server, self._progress, for_calls)
         policy = Policy(trust_results, local, replace_files, max_workers)
         self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)

@@ -1,6 +1,7 @@
 """Prepares the calls of one map or submit: pickles them, and collects the code, files and state that they need."""
 
 import dataclasses
+import functools
 import os
 import pickle
 import re
@@ -22,15 +23,17 @@ from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._folders import Folders
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._notice import info, warning
+from ._offer import Offer, OtherFiles
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import Progress, listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import UTF8_ENCODINGS, digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
+from ._sent import Destination
 from ._server import Server
 from ._state import Variables, default_encoding, new_seeds, process_state
 from ._stdout import Stdout
-from ._unsent import Unsent
+from ._unsent import Unsent, file_names
 
 # The number of recent generators in arguments that are remembered.
 MAX_GENERATORS = 1000
@@ -43,6 +46,8 @@ class Settings(NamedTuple):
 
     access: FileAccess
     inputs: list[tuple[Path, str]]
+    send_folder: bool | None
+    destination: Destination
     variables: Variables
     initializer: Callable[[], object] | None
     is_public: bool  # All PCs can read the calls.
@@ -55,6 +60,7 @@ class Preparer:
         self._progress, self._notify, self._settings = progress, progress.note, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
         self._folders = Folders(server, progress.note, settings.access, self._listings)
+        self._offer = Offer(server, progress, self._values, settings.send_folder, settings.destination)
         self._generators: dict[int, object] = {}  # by id()
 
     def new_pickler(self) -> CallPickler:
@@ -83,11 +89,13 @@ class Preparer:
         passed = [file for pickled in arguments for file in pickled.attachments if file.name]
         captured = pickler.captured_by(in_arguments) if passed else set()  # With joblib and Dask, the user's function is an argument.
         in_variables, passed = [file for file in passed if file in captured], [file for file in passed if file not in captured]
+        common = [*stored.attachments, *inputs, *modules, *additions, *changed.attachments]
+        others = self._other_files(common, arguments, folders, scripts)
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state,
-                         folder_named(".", [*folders, *additions, *_flatten(changed.attachments)])),
-            folder_names=tuple(folder.name for folder in folders),
+                         folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
+            folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key), has_whole_folder=others.is_whole,
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -99,8 +107,9 @@ class Preparer:
                 f"a variable of {name} has its path": [*stored.attachments, *changed.attachments, *in_variables],
                 "an imported module": [file for file in modules if not file.name.startswith(f"{__package__}/")],
                 "part of an imported package": additions,
+                "in the current folder": [file for file in others.attachments if file.key],
             },
-            chosen=[*inputs, *passed, *pickler.bound],
+            chosen=[*inputs, *passed, *pickler.bound, *others.attachments],
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce_attributes(attributes)
@@ -116,11 +125,17 @@ class Preparer:
                       for script in scripts if _WRAPPER_WITHOUT_ENCODING.search(script.text)]
         if self._settings.leaves_windows:
             lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES) for text in pickler.files.with_backslashes[:1]]
-        given = {name for _, name in self._settings.inputs}
+        given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        self.unsent.add(function, calls, scripts, lacks)
+        self.unsent.add(function, calls, scripts, lacks, others.unsent)
         return calls
+
+    def _other_files(self, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],
+                     scripts: list[Script]) -> OtherFiles:
+        names_of = functools.cache(lambda attachments: frozenset(file_names(attachments)))  # Many calls may have the same files.
+        return self._offer.select(set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments],
+                                  (folder.name for folder in folders), any(script.version for script in scripts))
 
     def _is_empty_folder(self, name: str, among: tuple[Attachment, ...]) -> bool:
         return any(folder.name == name for folder in among) and not self._listings.entries(os.path.abspath(name))

@@ -49,10 +49,11 @@ class Server:
         if program is None:
             raise GridError("gridctl is not on PATH\nhint: install it, and log in with gridctl login", "not_found")
         self._key = os.getpid(), program, local, context, _login_stamp()
+        self._command = [program, "serve", *([f"--context={context}"] if context else [])]
         self._open: dict[str, str] = {}  # the request that closes each open handle at the end
         with _sharing:
             process = _processes.get(self._key)
-            self._process = _processes[self._key] = process if process and not process.has_ended() else _Process(program, local, context)
+            self._process = _processes[self._key] = process if process and not process.has_ended() else _Process(self._command, local)
             self.scratch = Path(tempfile.mkdtemp(dir=self._process.hello["scratch"]))
             self._process.users += 1
         cache = self._process.hello.get("cache")
@@ -99,6 +100,11 @@ class Server:
             raise error_of(event)
         return event
 
+    def ask_user(self, offer: Path) -> None:
+        """Let another gridctl ask on this process's terminal about the file of a request offer."""
+        if subprocess.run([*self._command, f"--ask={offer}"], stdout=subprocess.DEVNULL).returncode:
+            raise GridError("the calls were not sent, because the question about the folder's files has failed", "cancelled")
+
     def close(self) -> None:
         """Cancel this user's unnamed jobs, and delete its scratch folder. gridctl ends with its last user."""
         with _sharing:
@@ -130,9 +136,9 @@ def _login_stamp() -> object:
 class _Process:
     """Sends requests to gridctl and passes each event to the handler of its request."""
 
-    def __init__(self, program: str, local: bool, context: str | None) -> None:
+    def __init__(self, command: list[str], local: bool) -> None:
         self.users = 0  # guarded by _sharing
-        command = [program, "serve", *(["--local"] if local else []), *([f"--context={context}"] if context else [])]
+        command = command + ["--local"] * local
         # Its own session, or console on Windows, keeps Ctrl-C from reaching gridctl, which is still needed to cancel the jobs.
         self._process = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,

@@ -1,5 +1,6 @@
 """Warns about the files and variables that calls have here, but will lack on the PCs."""
 
+import fnmatch
 import json
 import os
 import posixpath
@@ -15,7 +16,7 @@ from ._calls import Call, Function
 from ._errors import GridError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
 from ._notice import Notice, Notify, warning
-from ._progress import MAX_LISTED, listing
+from ._progress import listing
 from ._scripts import Script
 from ._server import Event, Server
 from ._spelling import find_windows_paths
@@ -50,15 +51,18 @@ class Unsent:
         self._trials: weakref.WeakKeyDictionary[Function, Trials] = weakref.WeakKeyDictionary()
         self._unchecked: set[tuple[Path, str]] = set()
         self._lacks: dict[Lack, str] = {}  # each with its cause
+        self._offered: Collection[str] = ()  # see add
         self._reported: set[str] = set()  # names and causes
 
-    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], lacks: Iterable[Lack]) -> None:
+    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], lacks: Iterable[Lack],
+            offered: Collection[str]) -> None:
+        """offered has the files that send_folder=True would add."""
         own = {attachment for call in calls for attachment in call.arguments.attachments}
         with self._lock:
             work = self._work.setdefault(key := (function.folder, function.name), _Work())
-            before = work.size()
-            work.shared.update(_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
-            work.per_call.update(_names(attachment for attachment in own if attachment.key))
+            before, self._offered = work.size(), offered
+            work.shared.update(file_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
+            work.per_call.update(file_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
             versions = frozenset(script.version for script in scripts)
             self._trials[function] = work.trials.setdefault(versions, Trials())
@@ -86,12 +90,12 @@ class Unsent:
         self._warn(lacks)
 
     def need_trials(self, functions: Iterable[Function]) -> set[Function]:
-        """Return the functions that are in their first round, or that no trial run has observed yet.
+        """Return the functions that are in their first round, or that no trial run has observed yet, unless they have the whole folder.
 
         A function is observed a second time if a file that it looked for has appeared since, such as one that its earlier calls wrote.
         """
         with self._lock:
-            trials_of = {function: self._trials[function] for function in functions}
+            trials_of = {function: self._trials[function] for function in functions if not function.has_whole_folder}
         for trials in {trials for function, trials in trials_of.items() if function not in trials.first_round}:
             if not trials.is_repeated and self._has_new_files(trials):
                 trials.reviews, trials.is_repeated = [], True
@@ -140,7 +144,7 @@ class Unsent:
         fresh = {lack.name: lack for lack, cause in lacks.items() if self._reported.isdisjoint((lack.name, cause))}
         self._reported.update(fresh, (lacks[lack] for lack in fresh.values()))
         if fresh:
-            self._notify(_warning_of(list(fresh.values()), self._is_public))
+            self._notify(_warning_of(list(fresh.values()), self._is_public, self._offered))
 
     def _describe(self, key: tuple[Path, str]) -> dict[str, object]:
         work = self._work[key]
@@ -165,7 +169,7 @@ class Unsent:
         return {_lack_of(m): f"{key[1]}: {m['kind'] if m['kind'] == 'sibling' else m['name']}" for m in found if "may_be_output" not in m}
 
 
-def _names(attachments: Iterable[Attachment]) -> Iterable[str]:
+def file_names(attachments: Iterable[Attachment]) -> Iterable[str]:
     names = (posixpath.normpath(file.name.replace(os.sep, "/")) for file in files_in(attachments) if file.name)
     return (name for name in names if not name.startswith(OUTSIDE_FOLDER + "/"))
 
@@ -187,16 +191,28 @@ def _describe(lack: Lack) -> str:
     return lack.reason if lack.is_observed else f"{lack.name} ({lack.reason})"
 
 
-def _warning_of(lacks: list[Lack], is_public: bool) -> Notice:
+def _is_whole_folder(lack: Lack) -> bool:
+    """Such an input would include private files."""
+    return lack.option == "inputs" and not lack.value.strip("./*")
+
+
+def _is_offered(lack: Lack, offered: Collection[str]) -> bool:
+    return any(_is_whole_folder(lack) or name.startswith(lack.value + "/") or name == lack.value or fnmatch.fnmatchcase(name, lack.value)
+               for name in offered)
+
+
+def _warning_of(lacks: list[Lack], is_public: bool, offered: Collection[str]) -> Notice:
     by_option: dict[str, list[Lack]] = {}
     for lack in lacks:
         by_option.setdefault(lack.option, []).append(lack)
     lines = ["calls lack the following on the PCs, so their results may differ from a run here:"]
     for option, group in by_option.items():
-        values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value))
-        advice = f"use {option}=[{', '.join(values[:MAX_LISTED])}{', ...' * (len(values) > MAX_LISTED)}]" if values else option
+        values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value and not _is_whole_folder(lack)))
+        advice = f"use {option}=[{', '.join(values)}]" if values else "name the files in inputs=" if option == "inputs" else option
         lines.append(f"  {listing([_describe(lack) for lack in group])}: {advice}")
     hints = []
+    if any(_is_offered(lack, offered) for lack in by_option.get("inputs", ())):
+        hints.append("send_folder=True sends the other files of the current folder")
     if any(lack.is_observed for lack in lacks):
         hints.append("if other calls lack similar files, give inputs= a folder or a glob")
     if is_public and any(lack.value for lack in lacks):

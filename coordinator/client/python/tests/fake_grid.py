@@ -104,7 +104,7 @@ class FakeServer:
         self.requests = {}
 
     def supports(self, request):
-        return not self.grid.is_old and (self.grid.files_server is not None or request not in ("collect", "review", "folders"))
+        return not self.grid.is_old and (self.grid.files_server is not None or request not in ("collect", "review", "folders", "offer"))
 
     def ask(self, request, **fields):
         if self.grid.files_server:

@@ -27,6 +27,8 @@ type app struct {
 
 	messages messageLog
 	advised  []unsent.Missing // the missing things whose remedy has been printed
+	untested []unsent.Missing // see deliver.Lacking
+	offered  []string         // the same
 
 	// What flags and variables say of all verbs; see settle.
 	format  string // of data
@@ -35,8 +37,9 @@ type app struct {
 
 	loginFlags []string // see givenLoginFlags
 
-	allow []string // see allowFlag
-	env   []string // see envFlag
+	allow  []string // see allowFlag
+	env    []string // see envFlag
+	folder folderSettings
 	// oneLine is set while the job comes from gridctl parallel.
 	oneLine *oneLineJob
 	// claim is set once the command has a record from which it can be resumed.
@@ -105,7 +108,7 @@ func newRoot(a *app) *cobra.Command {
 		}},
 		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},
 		{"The grid", []*cobra.Command{
-			newLoginCommand(a), newContextCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a),
+			newLoginCommand(a), newContextCommand(a), newForgetAnswersCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a),
 			newDrainCommand(a), newUndrainCommand(a), newReplaceCommand(a), newClearFaultsCommand(a), newGroupCommand(a), newUpgradeCommand(a),
 		}},
 		{"gridctl itself", []*cobra.Command{newVersionCommand(a), newCompletionCommand(), help}},

@@ -61,6 +61,8 @@ func trialCoverage(j *job.Job) string {
 	switch observed, isKnown := deliver.ObservedUnits(results.UserWritten(), j.Label().ID); {
 	case !isKnown:
 		return ""
+	case j.Manifest().Unobserved:
+		return "not needed, because the units have the whole folder"
 	case observed == 0:
 		return "no downloaded unit was observed to its end, so a missing file could go unnoticed"
 	default:

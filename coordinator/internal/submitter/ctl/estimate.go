@@ -49,6 +49,7 @@ func newEstimateCommand(a *app) *cobra.Command {
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
 	a.envFlag(cmd)
+	a.sendFolderFlag(cmd)
 	a.outputFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.samples, "samples", 0, "run exactly this many units (default: as many as needed)")

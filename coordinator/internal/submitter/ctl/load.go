@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -98,7 +99,13 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 func (a *app) prepare(ctx context.Context, path string, purpose draft.Purpose) (*loadedJob, error) {
 	source := draft.Source{Path: path, Stdin: a.stdin}
 	o := draft.Options{Purpose: purpose, Notify: a.notify, Allow: a.allow, Env: a.env, CountPrograms: a.countOnGrid(ctx)}
-	if a.oneLine != nil {
+	var user *keyboard.Keyboard
+	if purpose == draft.Submit {
+		if user = a.openKeyboard(); user != nil {
+			defer user.Close()
+		}
+	}
+	if o.Folder = a.folderOptions(user, path == stdinPath && a.oneLine == nil); a.oneLine != nil {
 		if source.Line = &a.oneLine.Line; a.oneLine.local {
 			o.CountPrograms = countHere
 		}

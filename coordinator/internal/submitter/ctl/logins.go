@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -58,6 +59,15 @@ func (a *app) openLogins() (*logins, error) {
 		l.current = cmp.Or(strings.TrimSpace(string(text)), defaultContext)
 	}
 	return l, nil
+}
+
+// loginFolder returns the folder of the context in use.
+func (a *app) loginFolder() (string, error) {
+	l, err := a.openLogins()
+	if err != nil {
+		return "", err
+	}
+	return l.folder(l.current), l.checkCurrent()
 }
 
 // contextNames are those that every system takes for a folder, and that no shell takes apart.
@@ -209,5 +219,5 @@ func (l *logins) remove(name string) error {
 	if err == nil {
 		err = commands.Remove()
 	}
-	return errors.Join(err, node.Forget(dir), dir.Close())
+	return errors.Join(err, offer.ForgetAll(l.dir), node.Forget(dir), dir.Close())
 }

@@ -28,6 +28,11 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
+const (
+	nameEachFile = "name each file that they read as an input"
+	folderRemedy = "or pass --send-folder, which sends the other files of the job's folder"
+)
+
 // maxObserved bounds the warnings about files that observed units lacked.
 const maxObserved = 8
 
@@ -35,13 +40,14 @@ const maxObserved = 8
 // they may only write.
 func (a *app) noteMissing(d *draft.Draft) {
 	certain, mayBeOutputs := d.Missing()
+	a.offered = d.Review.Offered
 	if list, named := draft.DescribeMissing(certain); len(named) > 0 {
 		if len(named) < len(certain) && a.oneLine == nil {
 			list += " (gridctl validate lists all)"
 		} else if len(named) < len(certain) {
 			list += " (--dry-run lists all)"
 		}
-		a.warnOfMissing("the units will not have "+list, named, d.GroupName())
+		a.warnOfMissing("the units will not have "+list, certain, d.GroupName())
 	}
 	if list, named := draft.DescribeMissing(mayBeOutputs); len(named) > 0 {
 		a.say("%s", draft.MentionedNote+list)
@@ -79,6 +85,7 @@ func (d *delivery) showLacking(l *deliver.Lacking) {
 	if l == nil {
 		return
 	}
+	d.untested, d.offered = l.Untested, l.Offered
 	if more := len(l.Observed) - maxObserved; more > 0 {
 		d.warn("the units lacked " + count(more, "further file"))
 	}
@@ -86,7 +93,11 @@ func (d *delivery) showLacking(l *deliver.Lacking) {
 	if len(named) > 0 {
 		list = "the units did not have " + list
 	}
-	d.warnOfMissing(list, slices.Concat(l.Observed[:min(len(l.Observed), maxObserved)], named), d.manifest.Group.NameOrEmpty())
+	missing := slices.Concat(l.Observed, l.Mentioned)
+	if slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.Kind == unsent.File }) {
+		missing = append(missing, l.Untested...)
+	}
+	d.warnOfMissing(list, missing, d.manifest.Group.NameOrEmpty())
 }
 
 // hintAtUnobserved is for units that succeed although they lack files. Sending only the named files could leave other results wrong.
@@ -107,6 +118,9 @@ func (a *app) warnOfMissing(warning string, named []unsent.Missing, group string
 	var remedies []string
 	if remedy := a.remedyFor(named); remedy != "" {
 		remedies = append(remedies, fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: group}.Readers()))
+	}
+	if a.isAnyOffered(named) {
+		remedies = append(remedies, folderRemedy)
 	}
 	for _, m := range named {
 		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
@@ -140,12 +154,26 @@ func (a *app) adviceText(advice draft.Advice) string {
 		return advice.Cause + ": add it to folders"
 	case a.isAdvised(unsent.Missing{Name: advice.Input}):
 		return ""
-	case a.oneLine != nil:
-		return advice.Cause + ": send it with --input"
-	case advice.Folder != "":
-		return fmt.Sprintf("%s: add it to inputs, or add %q to folders if units only write there", advice.Cause, advice.Folder)
 	}
-	return advice.Cause + ": add it to inputs"
+	text := advice.Cause + ": add it to inputs"
+	if a.oneLine != nil {
+		text = advice.Cause + ": send it with --input"
+	} else if advice.Folder != "" {
+		text += fmt.Sprintf(", or add %q to folders if units only write there", advice.Folder)
+	}
+	others := slices.DeleteFunc(slices.Clone(a.untested), func(m unsent.Missing) bool { return m.Name == advice.Input || a.isAdvised(m) })
+	if remedy := a.remedyFor(others); remedy != "" {
+		text += "; for the other files that the job mentions, " + remedy
+	}
+	if a.isAnyOffered(append(others, unsent.Missing{Kind: unsent.File, Name: advice.Input})) {
+		text += "; " + folderRemedy
+	}
+	return text
+}
+
+// isAnyOffered reports whether --send-folder would send any of some missing things.
+func (a *app) isAnyOffered(missing []unsent.Missing) bool {
+	return slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.IsAmong(a.offered) })
 }
 
 // remedyFor returns the change that sends some missing things, or "".
@@ -154,6 +182,10 @@ func (a *app) remedyFor(missing []unsent.Missing) string {
 	for _, m := range missing {
 		switch {
 		case unsendable[m.Kind] != "", slices.ContainsFunc(missing, func(other unsent.Missing) bool { return other.Covers(m) }):
+		case m.IsWholeFolder(): // Such an input would include private files.
+			if !slices.Contains(changes, nameEachFile) {
+				changes = append(changes, nameEachFile)
+			}
 		case m.Kind == unsent.Variable:
 			flags = append(flags, "--env "+m.Name)
 		case a.oneLine != nil:

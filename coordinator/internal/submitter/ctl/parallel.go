@@ -52,8 +52,9 @@ func newParallelCommand(a *app) *cobra.Command {
 			"{} is the value, {.} lacks its extension, {/} is its file name, {//} its folder, and {/.} its file name without\n" +
 			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1. In PowerShell, put each word\n" +
 			"with braces in quotes.\n\n" +
-			"Arguments that are files or folders are sent, and --dry-run lists them. Without --in-group, all machines of the\n" +
-			"grid can read them. At the end the output is printed in order, and new files appear below the current folder.\n" +
+			"Arguments that are files or folders are sent, and --dry-run lists them. --send-folder also sends the other files\n" +
+			"of the current folder. Without --in-group, all machines of the grid can read them. At the end the output is printed\n" +
+			"in order, and new files appear below the current folder.\n" +
 			"If the command is interrupted, the job keeps running, and gridctl resume finishes the command.\n\n" +
 			"Units are independent of each other. GNU parallel's -j, -k, --eta and similar options have no effect.",
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py \"{}\" ::: data/*.csv\n" +
@@ -89,6 +90,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	tableFlags(cmd, &o.export)
 	a.allowFlag(cmd)
 	a.envFlag(cmd)
+	a.sendFolderFlag(cmd)
 	o.gnuFlags(cmd)
 	return cmd
 }
@@ -137,7 +139,8 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	if err != nil {
 		return err
 	}
-	a.env = nil
+	a.env, translated.Definition.SendFolder = nil, a.folder.send
+	a.folder.results.Exports, a.folder.joblog = o.export, o.joblog
 	a.oneLine = &oneLineJob{Job: translated, local: o.local, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
 	a.oneLine.pipedDigest = piped.Sum(nil)
 	if !o.local && !o.dryRun && o.save == "" {

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"strings"
 
 	"golang.org/x/term"
+
+	"idlegrid/coordinator/internal/submitter/keyboard"
 )
 
 // mayAsk reports whether there is a person to ask: both ends are a terminal.
@@ -26,36 +27,33 @@ func (a *app) ask(ctx context.Context, question string, unasked bool) (bool, err
 	return a.askOn(ctx, a.stdin, question)
 }
 
-// askDespitePipe is ask for a command that takes data from standard input. If that is a pipe or a file, the answer comes from the
-// process's terminal. A script prevents the question by redirecting standard error, or standard input from the null device.
-func (a *app) askDespitePipe(ctx context.Context, question string, unasked bool) (bool, error) {
-	in, isFile := a.stdin.(*os.File)
-	if !isFile || !isTerminal(a.stderr) {
-		return unasked, nil
+// openKeyboard returns the terminal even if the command takes data from standard input, or nil. A script prevents questions by
+// redirecting standard error, or standard input from the null device.
+func (a *app) openKeyboard() *keyboard.Keyboard {
+	if !isTerminal(a.stderr) {
+		return nil
 	}
-	if info, err := in.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
-		return a.ask(ctx, question, unasked)
-	}
-	device := "/dev/tty"
-	if runtime.GOOS == "windows" {
-		device = "CONIN$"
-	}
-	keyboard, err := os.Open(device)
-	if err != nil {
-		return unasked, nil // The process is detached from its terminal.
-	}
-	defer func() { go keyboard.Close() }() // After an interrupt, Close may wait for the pending read.
-	return a.askOn(ctx, keyboard, question)
+	return keyboard.Open(a.stdin)
 }
 
-func (a *app) askOn(ctx context.Context, keyboard io.Reader, question string) (bool, error) {
+// askDespitePipe is ask for a command that may take data from standard input.
+func (a *app) askDespitePipe(ctx context.Context, question string, unasked bool) (bool, error) {
+	k := a.openKeyboard()
+	if k == nil {
+		return unasked, nil
+	}
+	defer k.Close()
+	return a.askOn(ctx, k, question)
+}
+
+func (a *app) askOn(ctx context.Context, keys io.Reader, question string) (bool, error) {
 	if _, err := fmt.Fprintf(a.stderr, "%s [y/N] ", question); err != nil {
 		return false, fmt.Errorf("ask: %w", err)
 	}
 	answer := make(chan string, 1)
 	// Nothing ends the reading of a terminal: after an interrupt it goes on until the process has ended.
 	go func() {
-		line, _ := bufio.NewReader(keyboard).ReadString('\n') // no line is no yes
+		line, _ := bufio.NewReader(keys).ReadString('\n') // no line is no yes
 		answer <- line
 	}()
 	select {

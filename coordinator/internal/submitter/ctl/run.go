@@ -52,13 +52,14 @@ func newRunCommand(a *app) *cobra.Command {
 		Example: "  gridctl run tour/job.yaml -d results\n  gridctl run tour/job.yaml --unit 3\n" +
 			"  gridctl run tour/job.yaml --unit 3 --interrupt 1s",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.oneUnit = cmd.Flags().Changed("unit")
+			o.oneUnit, a.folder.results = cmd.Flags().Changed("unit"), o.results
 			return a.run(cmd.Context(), o)
 		},
 	}
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
 	a.envFlag(cmd)
+	a.sendFolderFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.unit, "unit", 0, "run this unit only, and print its output")
 	f.StringVarP(&o.results.Dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")
@@ -164,7 +165,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		pool, output = often, nil
 	}
 	ran, err := j.Try(ctx, pool, o.unit, func(u *executor.Unit) {
-		u.Output, u.Observe, u.TrialCPU = output, true, jobs.FirstTrialCPU
+		u.Output, u.Observe, u.TrialCPU = output, o.fullTrial || !j.manifest.Unobserved, jobs.FirstTrialCPU
 		if o.fullTrial {
 			u.TrialCPU = max(u.TrialCPU, u.Timeout*time.Duration(j.build.Manifest.UnitCores()))
 		}

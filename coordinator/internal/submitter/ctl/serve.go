@@ -8,11 +8,13 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/serve"
 )
 
 func newServeCommand(a *app) *cobra.Command {
 	var onThisMachine bool
+	var askAbout string
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run jobs for another program, in JSON lines",
@@ -22,15 +24,30 @@ func newServeCommand(a *app) *cobra.Command {
 		Example: "  gridctl serve\n  gridctl serve --local",
 		Args:    nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if askAbout != "" {
+				return a.askForClient(cmd.Context(), askAbout)
+			}
 			open := a.gridBackend
 			if onThisMachine {
 				open = localBackend
 			}
-			return serve.Run(cmd.Context(), serve.Options{In: a.stdin, Out: a.stdout, Version: program.VersionOf("gridctl").Version, Open: open, Warn: a.report})
+			return serve.Run(cmd.Context(), serve.Options{
+				In: a.stdin, Out: a.stdout, Version: program.VersionOf("gridctl").Version, Open: open, Warn: a.report, Answers: a.folderAnswers(),
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&onThisMachine, "local", false, "run the jobs on this machine, without a grid")
+	cmd.Flags().StringVar(&askAbout, "ask", "", "instead of serving, ask on the terminal about the request offer in `FILE`")
 	return cmd
+}
+
+func (a *app) askForClient(ctx context.Context, path string) error {
+	k := a.openKeyboard()
+	if k == nil {
+		return nil
+	}
+	defer k.Close()
+	return serve.Ask(ctx, path, offer.Options{Answers: a.folderAnswers(), Terminal: offer.NewTerminal(k, a.stderr), Notify: a.notify})
 }
 
 func (a *app) gridBackend(ctx context.Context) (serve.Backend, error) {

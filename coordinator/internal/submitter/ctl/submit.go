@@ -48,7 +48,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 			if err := o.results.checkWaitFlags(cmd); err != nil {
 				return err
 			}
-			if o.dryRun {
+			if a.folder.results = o.results; o.dryRun {
 				return a.dryRun(cmd.Context(), o)
 			}
 			if o.results.Wait && o.job != stdinPath { // The same line may bring any job on standard input.
@@ -62,6 +62,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
 	a.envFlag(cmd)
+	a.sendFolderFlag(cmd)
 	cmd.Flags().BoolVar(&o.results.Wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")

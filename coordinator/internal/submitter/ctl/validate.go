@@ -33,6 +33,7 @@ func newValidateCommand(a *app) *cobra.Command {
 	fileFlag(cmd, &job)
 	a.allowFlag(cmd)
 	a.envFlag(cmd)
+	a.sendFolderFlag(cmd)
 	a.outputFlag(cmd)
 	return cmd
 }

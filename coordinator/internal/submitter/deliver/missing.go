@@ -17,6 +17,10 @@ import (
 type Lacking struct {
 	// Observed has the files that units looked for, and Mentioned those that only the text of a script names.
 	Observed, Mentioned []unsent.Missing
+	// Untested has the files that a script mentions, if no unit has succeeded. The units may need them once they get further.
+	Untested []unsent.Missing
+	// Offered is that of unsent.Review.
+	Offered []string
 	// ObservedUnits counts the units that were observed throughout.
 	ObservedUnits uint64
 }
@@ -134,7 +138,10 @@ func (r *reviewer) finish(report *Report) *Lacking {
 	}
 	if has(ledger.Accepted) && !has(ledger.Open) {
 		r.lacking.Mentioned = slices.DeleteFunc(r.review.Unsettled(allObserved), r.isReported)
+	} else if !has(ledger.Accepted) {
+		r.lacking.Untested = slices.DeleteFunc(slices.Clone(r.review.Mentioned), r.isReported)
 	}
+	r.lacking.Offered = r.review.Offered
 	return &r.lacking
 }
 

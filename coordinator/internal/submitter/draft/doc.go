@@ -3,10 +3,13 @@
 //
 // Prepare takes these steps:
 //
-//  1. Package manifest checks the job, follows its command once, and finds its files. Package folders selects its folders.
+//  1. Package manifest checks the job, follows its command once, and finds its files. Package offer may add the other files of its
+//     folder, and package folders selects its folders.
 //  2. A Line gets the packages of its project, and those that package software chooses.
 //  3. The files, folders and variables become entries. Package unsent adds an entry for each file or variable that the units will lack.
 //  4. The packages are solved.
+//
+// A job whose units have the whole folder gets no trial runs.
 //
 // # Private files
 //

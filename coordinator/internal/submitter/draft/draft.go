@@ -2,6 +2,7 @@ package draft
 
 import (
 	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
@@ -20,6 +21,7 @@ type Draft struct {
 	line     *Line  // nil for a job.yaml
 	packages environment.Options
 	software softwareChoice
+	others   offer.Choice
 	// hasCredentials has the shell scripts that seem to contain a password.
 	hasCredentials map[string]bool
 }
@@ -48,7 +50,7 @@ type Origin uint8
 // The origins.
 const (
 	Added   Origin = iota // by gridctl alone, as an imported module is
-	Matched               // by a folder, glob or list of values that the user has written
+	Matched               // by a folder, glob or list of values that the user has written, or with the job's own folder
 	Named                 // the user has written this very path
 )
 

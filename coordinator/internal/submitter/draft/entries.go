@@ -131,6 +131,8 @@ func causeOf(s manifest.Source) (reason string, _ Origin) {
 		return "run or sourced by the job", Added
 	case s.Kind == manifest.SourceCompanion:
 		return "a companion of another file", Added
+	case s.Kind == manifest.SourceOther:
+		return "in the job's folder", Matched
 	case s.Kind == manifest.SourceValues:
 		return "its rows are the units' values", Named
 	case s.Kind == manifest.SourceSplit:

@@ -127,14 +127,17 @@ func (l *Line) valueFileEntries(files []Entry) (others []Entry) {
 	return others
 }
 
+// excludes reports whether an option such as --exclude may mean a file.
+func (l *Line) excludes(name string) bool {
+	return slices.ContainsFunc(l.Excluded, func(pattern string) bool { return doublestar.MatchUnvalidated(path.Join("**", pattern, "**"), name) })
+}
+
 // exclusionWarning returns a warning if the command excludes files that are sent all the same, or "". A folder is always sent whole,
 // because each program has its own rules for patterns, and a file that is wrongly left out would change the result.
 func (l *Line) exclusionWarning(files []sent.File) string {
 	var found []string
 	for _, f := range files {
-		if !f.Named && slices.ContainsFunc(l.Excluded, func(pattern string) bool {
-			return doublestar.MatchUnvalidated(path.Join("**", pattern, "**"), f.Path)
-		}) {
+		if !f.Named && l.excludes(f.Path) {
 			found = append(found, f.Path)
 		}
 	}

@@ -36,7 +36,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		}
 	}
 	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
-	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
+	review.SentPatterns, review.Offered = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs)), d.others.Unsent
 	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err

@@ -54,7 +54,8 @@ type Options struct {
 	// Allow lists the folders into which links in the job's folder may lead.
 	Allow []string
 	// Env has further variables of a job.yaml; see ParseEnv.
-	Env []string
+	Env    []string
+	Folder FolderOptions
 	// CountPrograms asks how many PCs of a group, or of the grid, have some programs. Without it, the user's software is not examined.
 	CountPrograms func(group string, programs []string) (map[string]tools.Count, error)
 	// SkipUnsent leaves out the entries that are not sent, for a caller whose job.yaml only wraps the user's code.
@@ -68,7 +69,7 @@ func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == 
 // Prepare checks a job and selects its contents, without reading its input files. Mistakes in the job are manifest.Problems.
 func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	d := &Draft{Support: map[string]executor.Support{}, line: source.Line}
-	if err := Interruptibly(ctx, func() error { return d.load(source, &o) }); err != nil {
+	if err := Interruptibly(ctx, func() error { return d.load(ctx, source, &o) }); err != nil {
 		return nil, err
 	}
 	if d.line != nil {
@@ -96,7 +97,7 @@ func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 }
 
 // load sets Spec and Support.
-func (d *Draft) load(source Source, o *Options) error {
+func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 	env, err := ParseEnv(o.Env)
 	if err != nil {
 		return err
@@ -114,6 +115,9 @@ func (d *Draft) load(source Source, o *Options) error {
 				marks = marksOf(job)
 			}
 			return deliveries.Of(folder).For(marks)
+		},
+		OtherFiles: func(job *manifest.Spec, key *bool) (files, folders []string, err error) {
+			return d.chooseOtherFiles(ctx, job, key, o)
 		},
 	}
 	switch {
@@ -207,6 +211,7 @@ func (d *Draft) applyDefaults() {
 		m.RequireRedirection()
 	}
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
+	m.Unobserved = m.IsNative() && d.hasWholeFolder()
 }
 
 // resolvePackages solves the job's packages, for this machine too if its combine step needs them.

@@ -21,7 +21,7 @@ type CollectOptions struct {
 	Except []string
 	// Written remembers which files were collected from this results folder into this target.
 	Written Written
-	// Temporary is set if no later Collect uses this results folder. Written then remembers only the folders; see Deliveries.
+	// Temporary is set if no later Collect uses this results folder. Written then keeps only Deliveries and Outputs.
 	Temporary bool
 	// Marks identify the job in the record of the folders that it creates. Two jobs that share a mark count as the same.
 	Marks []string
@@ -82,7 +82,9 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	if err == nil {
 		err = c.applyEffects()
 	}
-	if err != nil {
+	if err == nil {
+		err = o.Written.RecordOutputs(target.dir, c.outputs())
+	} else {
 		err = fmt.Errorf("collect the results into %s: %w", dir, err)
 	}
 	slices.Sort(c.result.Stale)

@@ -13,6 +13,8 @@ import (
 	"idlegrid/jobs/folders"
 )
 
+const foldersEntry = "folders"
+
 // Delivery is the effect that Collect has had on one of the user's folders, and its time.
 type Delivery struct {
 	Effect folders.Delivery
@@ -32,13 +34,16 @@ func (d Delivery) For(marks []string) folders.Delivery {
 // in the entry of any of its parents. It is not safe for concurrent use.
 type Deliveries struct {
 	written Written
+	kind    string // of the entries
 	dir     string
 	entries map[string]map[string]Delivery // by target, and by the path below it
 }
 
 // Deliveries returns the deliveries to the folders below dir.
-func (w Written) Deliveries(dir string) *Deliveries {
-	return &Deliveries{written: w, dir: Resolved(dir), entries: map[string]map[string]Delivery{}}
+func (w Written) Deliveries(dir string) *Deliveries { return w.lookup(foldersEntry, dir) }
+
+func (w Written) lookup(kind, dir string) *Deliveries {
+	return &Deliveries{written: w, kind: kind, dir: Resolved(dir), entries: map[string]map[string]Delivery{}}
 }
 
 // Resolved returns the name under which a folder is recorded: its absolute path without links, as far as that can be found.
@@ -56,7 +61,7 @@ func Resolved(dir string) string {
 func (d *Deliveries) Of(folder string) (last Delivery) {
 	for target, below := filepath.Join(d.dir, filepath.FromSlash(folder)), "."; ; {
 		if _, isRead := d.entries[target]; !isRead {
-			d.entries[target] = d.written.deliveredTo(target)
+			d.entries[target] = d.written.deliveredTo(d.kind, target)
 		}
 		if found := d.entries[target][below]; found.Time.After(last.Time) {
 			last = found
@@ -74,9 +79,9 @@ type deliveredFolder struct {
 	Delivery
 }
 
-func (w Written) deliveredTo(target string) map[string]Delivery {
+func (w Written) deliveredTo(kind, target string) map[string]Delivery {
 	found := map[string]Delivery{}
-	intact := w.read(entryName("folders", target), func(line string) error {
+	intact := w.read(entryName(kind, target), func(line string) error {
 		var entry deliveredFolder
 		err := json.Unmarshal([]byte(line), &entry)
 		found[entry.Path] = entry.Delivery
@@ -95,27 +100,32 @@ func (w Written) recordDeliveries(t *target, marks []string) error {
 		return nil
 	}
 	dir := Resolved(t.dir)
-	all, now := w.deliveredTo(dir), time.Now()
+	all, now := w.deliveredTo(foldersEntry, dir), time.Now()
 	for name, effect := range t.effects {
 		if effect == folders.Created || all[name].Effect != folders.Created { // Removing stale files may have emptied a created folder.
 			all[name] = Delivery{effect, now, marks}
 		}
 	}
-	var lines []string
-	for name, d := range all {
-		if _, err := t.root.Lstat(name); err != nil {
-			continue
-		}
-		line, err := json.Marshal(deliveredFolder{name, d})
-		if err != nil {
-			return fmt.Errorf("record the folder %.200q: %w", name, err)
-		}
-		lines = append(lines, string(line))
-	}
-	if err := w.write(entryName("folders", dir), slices.Values(lines)); err != nil {
+	maps.DeleteFunc(all, func(name string, _ Delivery) bool {
+		_, err := t.root.Lstat(name)
+		return err != nil
+	})
+	if err := w.writeDeliveries(foldersEntry, dir, all); err != nil {
 		return fmt.Errorf("record the folders that gridctl created in %s: %w", t.dir, err)
 	}
 	return nil
+}
+
+func (w Written) writeDeliveries(kind, target string, all map[string]Delivery) error {
+	var lines []string
+	for name, d := range all {
+		line, err := json.Marshal(deliveredFolder{name, d})
+		if err != nil {
+			return fmt.Errorf("%.200q: %w", name, err)
+		}
+		lines = append(lines, string(line))
+	}
+	return w.write(entryName(kind, target), slices.Values(lines))
 }
 
 // effectOn returns the effect of writing into a folder now.

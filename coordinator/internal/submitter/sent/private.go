@@ -45,18 +45,22 @@ var (
 
 // MayHoldCredentials reports whether shell code seems to contain a password or key, also in a comment.
 func MayHoldCredentials(code string) bool {
-	const minPassword = 4
 	for rest := strings.ReplaceAll(code, "${PWD:", ""); ; {
 		match := setting.FindStringSubmatchIndex(rest)
 		if match == nil {
 			return loginInWords.MatchString(code)
 		}
-		name, length := rest[match[2]:match[3]], max(match[5]-match[4], match[7]-match[6])
-		if !harmlessName.MatchString(name) && (secretName.MatchString(name) || vagueName.MatchString(name) && length >= minPassword) {
+		if isCredential(rest[match[2]:match[3]], max(match[5]-match[4], match[7]-match[6])) {
 			return true
 		}
 		rest = rest[match[3]:] // The value may have settings of its own, as a connection string does.
 	}
+}
+
+// isCredential judges a setting by its name and the length of its value.
+func isCredential(name string, length int) bool {
+	const minPassword = 4
+	return !harmlessName.MatchString(name) && (secretName.MatchString(name) || vagueName.MatchString(name) && length >= minPassword)
 }
 
 // lowerCaseWords splits a name such as aws/serviceAccount_key2.json into its words.

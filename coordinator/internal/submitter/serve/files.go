@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"os"
@@ -28,6 +29,8 @@ func (h *handle) answer() (any, error) {
 		return reviewUnit(start, h.Path)
 	case requestFolders:
 		return selectFolders(start, h.Path)
+	case requestOffer:
+		return h.offer(start)
 	case requestDescribe:
 		var j sent.Job
 		err := readDescription(h.Path, &j)
@@ -85,10 +88,15 @@ func readDescription(path string, into any) error {
 }
 
 func readWork(path string) (w work, err error) {
-	if err = readDescription(path, &w); err == nil && w.Dir == "" {
-		err = jobs.Errorf(jobs.Invalid, `cannot read the description %s: it needs the field "dir"`, path)
+	err = readDescription(path, &w)
+	return w, cmp.Or(err, w.checkDir(path))
+}
+
+func (w *work) checkDir(path string) error {
+	if w.Dir == "" {
+		return jobs.Errorf(jobs.Invalid, `cannot read the description %s: it needs the field "dir"`, path)
 	}
-	return w, err
+	return nil
 }
 
 func findUnsent(path string) ([]unsent.Missing, error) {
@@ -130,6 +138,9 @@ func (h *handle) collect() ([]withheldFile, error) {
 	files := make([]withheldFile, len(withheld))
 	for i, file := range withheld {
 		files[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
+	}
+	if err == nil {
+		err = h.server.rememberOutputs(os.DirFS(h.Path), h.Into, files)
 	}
 	return files, errors.Join(err, os.RemoveAll(scratch))
 }

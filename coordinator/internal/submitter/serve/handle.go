@@ -135,7 +135,7 @@ func (h *handle) start(ctx context.Context) (servedJob, error) {
 	if err != nil {
 		return nil, err
 	}
-	file.Spec.Job.Unobserved = h.Unobserved
+	file.Spec.Job.Unobserved = file.Spec.Job.Unobserved || h.Unobserved
 	return h.server.backend.submit(ctx, file, h.notify)
 }
 
@@ -165,7 +165,7 @@ func (h *handle) follow(j servedJob, dir string) error {
 func (h *handle) notify(n notice.Notice) { h.server.out.send(h.noticeEvent(n)) }
 
 func (h *handle) noticeEvent(n notice.Notice) noticeEvent {
-	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, n.Kind, n.Text, n.Hint}
+	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, noticeParts{n.Kind, n.Text, n.Hint}}
 }
 
 func (h *handle) sendWaiting(message string, held bool) {

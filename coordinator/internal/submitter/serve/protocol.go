@@ -41,6 +41,7 @@ const (
 	requestCollect    = "collect"
 	requestDescribe   = "describe"
 	requestFolders    = "folders"
+	requestOffer      = "offer"
 )
 
 type request struct {
@@ -57,7 +58,7 @@ type request struct {
 
 // fileRequests returns the requests about the user's files, which older servers lack.
 func fileRequests() []string {
-	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders}
+	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer}
 }
 
 func (r *request) opens() bool {
@@ -107,7 +108,8 @@ func parseRequest(line []byte) (r request, err error) {
 	}
 	missing := ""
 	switch r.Request {
-	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders:
+	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders,
+		requestOffer:
 		if r.Path == "" {
 			missing = "path"
 		} else if r.Request == requestCollect && r.Into == "" {
@@ -120,7 +122,7 @@ func parseRequest(line []byte) (r request, err error) {
 	case requestAck, requestCancel, requestDetach:
 	default:
 		return r, jobs.Errorf(jobs.Invalid,
-			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review or folders",
+			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review, folders or offer",
 			r.Request)
 	}
 	if r.ID == "" {
@@ -177,6 +179,10 @@ type messageEvent struct {
 // noticeEvent has a notice both as a formatted message and in parts.
 type noticeEvent struct {
 	messageEvent
+	noticeParts
+}
+
+type noticeParts struct {
 	Level notice.Kind `json:"level"`
 	Text  string      `json:"text"`
 	Hint  string      `json:"hint,omitempty"`
@@ -235,6 +241,17 @@ type foldersEvent struct {
 	Folders []string `json:"folders"` // relative to the client's folder; their parents exist too
 	Listed  []string `json:"listed"`  // the folders on whose entries the answer depends
 	Warning string   `json:"warning"` // empty unless a limit has left out a folder
+}
+
+type offerEvent struct {
+	header
+	Files       []string      `json:"files,omitempty"`
+	Folders     []string      `json:"folders,omitempty"`
+	Unsent      []string      `json:"unsent,omitempty"`
+	Listed      []string      `json:"listed,omitempty"`
+	Whole       bool          `json:"whole"`
+	NeedsAnswer bool          `json:"needs_answer"`
+	Notices     []noticeParts `json:"notices,omitempty"`
 }
 
 type collectEvent struct {

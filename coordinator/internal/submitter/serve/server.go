@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tempdir"
@@ -46,25 +47,32 @@ type Options struct {
 	Open func(context.Context) (Backend, error)
 	// Warn receives errors that happen at exit, when the client may be gone.
 	Warn func(error)
+	// Answers are those of the login, for the request offer.
+	Answers offer.Answers
 }
 
 type server struct {
 	backend   Backend
 	out       *output
 	warn      func(error)
+	answers   offer.Answers
 	temp      string        // has the scratch folder and the handles' results folders
 	checkPool chan struct{} // asks for a count of the cores
 	work      sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below, and handle.closing
 	handles map[string]*handle
+	outputs map[string][]string // see rememberOutputs
 	exiting bool
 }
 
 // Run serves requests until the input ends, the output breaks or ctx ends. If it cannot start, the error is also its only event.
 // A read of Options.In may still be pending when it returns.
 func Run(ctx context.Context, o Options) (err error) {
-	s := &server{out: newOutput(o.Out), warn: o.Warn, checkPool: make(chan struct{}, 1), handles: map[string]*handle{}}
+	s := &server{
+		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
+		handles: map[string]*handle{}, outputs: map[string][]string{},
+	}
 	defer s.out.close()
 	if s.backend, err = o.Open(ctx); err != nil {
 		s.out.send(newErrorEvent("", err))
@@ -82,6 +90,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		header: header{Event: "hello"}, Protocol: protocolVersion, Version: o.Version, Cores: cores, Scratch: scratch,
 		Cache: filepath.Dir(s.temp), Requests: fileRequests(),
 	})
+	defer s.recordOutputs()
 	return s.serve(ctx, o.In, cores)
 }
 

@@ -26,6 +26,8 @@ type Review struct {
 	StdinBlocks string
 	// Marks and Folders are those of results.CollectOptions.
 	Marks, Folders []string
+	// Offered has the files that the job would get with its whole folder.
+	Offered []string
 	// Mentioned has the results of Find that may be outputs.
 	Mentioned []Missing
 

@@ -77,7 +77,15 @@ func (m Missing) String() string {
 
 // Covers reports whether sending this folder or glob also sends another, different thing.
 func (m Missing) Covers(other Missing) bool {
-	return m.Kind == File && other.Kind == File && m.Name != other.Name && matches(m.Name, other.Name) && !matches(other.Name, m.Name)
+	return m.Kind == File && other.Kind == File && !m.IsWholeFolder() && m.Name != other.Name && matches(m.Name, other.Name) && !matches(other.Name, m.Name)
+}
+
+// IsWholeFolder reports whether the thing is a folder or glob that would send all files of the job's folder, including private ones.
+func (m Missing) IsWholeFolder() bool { return m.Kind == File && strings.Trim(m.Name, "./*") == "" }
+
+// IsAmong reports whether the thing is one of some files, or a folder or glob that has one.
+func (m Missing) IsAmong(files []string) bool {
+	return m.Kind == File && slices.ContainsFunc(files, func(name string) bool { return m.IsWholeFolder() || matches(m.Name, name) })
 }
 
 // Find returns what the units lack, sorted by kind and name.

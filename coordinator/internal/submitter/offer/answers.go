@@ -1,0 +1,169 @@
+package offer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"idlegrid/agent/peer/durable"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/coordinator/internal/submitter/keyboard"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
+)
+
+const (
+	answersFolder = "folder-answers"
+	lockFile      = "lock"
+	lockRetry     = 50 * time.Millisecond
+	// unattendedFile has the process group that has last left a question unanswered. It counts for unattendedFor, because the system
+	// reuses such numbers.
+	unattendedFile = "unattended"
+	unattendedFor  = 24 * time.Hour
+)
+
+// Answers holds a login's answers, in one JSON file for each folder. The zero value has none, and prevents all questions.
+type Answers struct{ dir, grid string }
+
+// AnswersOf returns the answers in a login's folder. It returns the zero value if that has no usable login, which a submission reports.
+func AnswersOf(login string) Answers {
+	root, err := os.OpenRoot(login)
+	if err != nil {
+		return Answers{}
+	}
+	defer root.Close() // It is only read.
+	id, err := identity.Load(root)
+	if err != nil {
+		return Answers{}
+	}
+	return Answers{dir: filepath.Join(login, answersFolder), grid: identity.GridID(id.Root)}
+}
+
+// Forget deletes a login's answers for a folder, and reports whether there were any.
+func Forget(login, folder string) (found bool, _ error) {
+	dir := filepath.Join(login, answersFolder)
+	if err := os.RemoveAll(filepath.Join(dir, unattendedFile)); err != nil {
+		return false, err
+	}
+	err := os.Remove(filepath.Join(dir, recordName(results.Resolved(folder))))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// ForgetAll deletes all answers of a login.
+func ForgetAll(login string) error { return os.RemoveAll(filepath.Join(login, answersFolder)) }
+
+// folderRecord has the answers for one folder.
+type folderRecord struct {
+	Folder string `json:"folder"`
+	// Declined ends all questions. The earlier approvals still count, so that a job does not lose its files.
+	Declined  bool       `json:"declined,omitempty"`
+	Approvals []approval `json:"approvals,omitempty"`
+}
+
+// scope identifies the jobs that share an approval.
+type scope struct {
+	Script string `json:"script"`
+	Grid   string `json:"grid"`
+	Group  string `json:"group"`
+}
+
+type approval struct {
+	scope
+	Paths []string `json:"paths"` // of files and folders
+}
+
+// pathsFor returns a sorted copy of the approved paths.
+func (r folderRecord) pathsFor(s scope) []string {
+	if i := slices.IndexFunc(r.Approvals, func(a approval) bool { return a.scope == s }); i >= 0 {
+		return slices.Sorted(slices.Values(r.Approvals[i].Paths))
+	}
+	return nil
+}
+
+func (r *folderRecord) approve(s scope, paths []string) {
+	slices.Sort(paths)
+	r.Approvals = append(slices.DeleteFunc(r.Approvals, func(a approval) bool { return a.scope == s }), approval{s, slices.Compact(paths)})
+}
+
+func recordName(folder string) string {
+	return jobs.DigestOf([]byte(lookupKey(folder))).String() + ".json"
+}
+
+// load returns an empty record if there is none, and also with an error.
+func (a Answers) load(folder string) (folderRecord, error) {
+	name, r := filepath.Join(a.dir, recordName(folder)), folderRecord{}
+	text, err := os.ReadFile(name)
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	if err == nil && slices.ContainsFunc(r.Approvals, approval.hasInvalidPath) {
+		err = errors.New("it has an invalid path")
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return folderRecord{Folder: folder}, nil
+	} else if err != nil {
+		return folderRecord{Folder: folder}, fmt.Errorf("read %s: %w", name, err)
+	}
+	r.Folder = folder // JSON changes a name that is not UTF-8.
+	return r, nil
+}
+
+func (a approval) hasInvalidPath() bool {
+	return slices.ContainsFunc(a.Paths, func(name string) bool { return !fs.ValidPath(name) })
+}
+
+func (a Answers) save(r folderRecord) error {
+	text, err := json.MarshalIndent(r, "", " ")
+	if err != nil {
+		return err
+	}
+	return a.write(recordName(r.Folder), text)
+}
+
+func (a Answers) write(name string, data []byte) error {
+	dir, err := os.OpenRoot(a.dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(durable.WriteFile(dir, name, data, 0o600), dir.Close())
+}
+
+// lock waits until no other process is asking a question. Records may be written only with the lock.
+func (a Answers) lock(ctx context.Context) (unlock func() error, _ error) {
+	if err := durable.PrivateFolder(a.dir); err != nil {
+		return nil, err
+	}
+	l := flock.New(filepath.Join(a.dir, lockFile))
+	if _, err := l.TryLockContext(ctx, lockRetry); err != nil {
+		return nil, err
+	}
+	return l.Close, nil
+}
+
+// markUnattended prevents further questions of this process group, so that a script which visits many folders waits only once.
+func (a Answers) markUnattended() error {
+	if keyboard.ProcessGroup() == 0 {
+		return nil
+	}
+	return a.write(unattendedFile, []byte(strconv.Itoa(keyboard.ProcessGroup())))
+}
+
+// isUnattended is false if the mark cannot be read. That costs only another question.
+func (a Answers) isUnattended() bool {
+	name := filepath.Join(a.dir, unattendedFile)
+	info, statErr := os.Stat(name)
+	group, err := os.ReadFile(name)
+	return statErr == nil && err == nil && string(group) == strconv.Itoa(keyboard.ProcessGroup()) && time.Since(info.ModTime()) < unattendedFor
+}

@@ -1,0 +1,98 @@
+package offer
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"unicode"
+
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs/folders"
+)
+
+// project is a job together with its folder.
+type project struct {
+	*Job
+	root     *os.Root
+	fsys     fs.FS
+	resolved string // the folder's absolute path without links
+
+	sent, sentFolders map[string]bool   // by lookupKey
+	byContent         map[string]reason // the files that have been read
+}
+
+func openProject(j *Job) (*project, error) {
+	root, err := os.OpenRoot(j.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open the job's folder: %w", err)
+	}
+	p := &project{
+		Job: j, root: root, fsys: os.DirFS(j.Dir), resolved: results.Resolved(j.Dir),
+		sent: make(map[string]bool, len(j.Sent)), sentFolders: map[string]bool{}, byContent: map[string]reason{},
+	}
+	for _, name := range j.Sent {
+		name = lookupKey(name)
+		p.sent[name] = true
+		folders.AddWithParents(p.sentFolders, name[:max(strings.LastIndexByte(name, '/'), 0)])
+	}
+	return p, nil
+}
+
+// close has no error to return: nothing was written.
+func (p *project) close() { _ = p.root.Close() }
+
+// lookupKey lets a job name a file in another letter case on the systems that allow it, without getting it twice.
+func lookupKey(name string) string {
+	if runtime.GOOS == "linux" {
+		return name
+	}
+	return strings.ToLower(name)
+}
+
+func (p *project) isSent(name string) bool      { return p.sent[lookupKey(name)] }
+func (p *project) hasSentFiles(dir string) bool { return p.sentFolders[lookupKey(dir)] }
+func (p *project) local(name string) string     { return filepath.Join(p.Dir, filepath.FromSlash(name)) }
+
+// ignoresCase reports whether the folder finds its entries under another letter case too, as on Windows and macOS.
+func (p *project) ignoresCase() bool {
+	const examined = 20
+	swapCase := func(r rune) rune {
+		if unicode.IsUpper(r) {
+			return unicode.ToLower(r)
+		}
+		return unicode.ToUpper(r)
+	}
+	return slices.ContainsFunc(folders.List(p.fsys, ".", examined), func(e fs.DirEntry) bool {
+		other := strings.Map(swapCase, e.Name())
+		_, err := os.Lstat(p.local(other))
+		return other != e.Name() && !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// isHome reports whether a resolved path is the home folder of any user, or contains this user's.
+func isHome(dir string) bool {
+	parent := filepath.Dir(dir)
+	isAtTop := filepath.Dir(parent) == filepath.Dir(filepath.Dir(parent))
+	if parent == dir || isAtTop && slices.Contains([]string{"home", "users"}, strings.ToLower(filepath.Base(parent))) {
+		return true
+	}
+	var homes []string
+	if home, err := os.UserHomeDir(); err == nil { // A service may have none.
+		homes = append(homes, home)
+	}
+	if runtime.GOOS != "windows" { // There, the lookup may wait for a domain controller.
+		if account, err := user.Current(); err == nil && account.HomeDir != "" { // The variable may name another folder.
+			homes = append(homes, account.HomeDir)
+		}
+	}
+	return slices.ContainsFunc(homes, func(home string) bool {
+		below, err := filepath.Rel(lookupKey(dir), lookupKey(results.Resolved(home)))
+		return err == nil && filepath.IsLocal(below)
+	})
+}

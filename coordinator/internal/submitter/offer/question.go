@@ -1,0 +1,205 @@
+package offer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/keyboard"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/jobs/notice"
+)
+
+// answerTimeout is the time after which an unanswered question means no.
+const answerTimeout = 30 * time.Second
+
+// Terminal is the user's keyboard and screen.
+type Terminal interface {
+	// IsFree is that of keyboard.Keyboard.
+	IsFree() bool
+	// Ask prints a text and returns the answer, or keyboard.ErrNoAnswer.
+	Ask(ctx context.Context, text string) (string, error)
+}
+
+// NewTerminal returns the Terminal of a real user.
+func NewTerminal(k *keyboard.Keyboard, screen io.Writer) Terminal { return terminal{k, screen} }
+
+type terminal struct {
+	*keyboard.Keyboard
+	screen io.Writer
+}
+
+func (t terminal) Ask(ctx context.Context, text string) (string, error) {
+	return t.Keyboard.Ask(ctx, t.screen, text, answerTimeout)
+}
+
+// approvedPaths returns the sorted files and folders to which the user has agreed, after a question if one is due.
+func (c *chooser) approvedPaths(ctx context.Context) (_ []string, err error) {
+	if c.Script == "" || c.Answers.dir == "" {
+		return nil, nil
+	}
+	record, err := c.Answers.load(c.resolved)
+	if err != nil {
+		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
+	}
+	if c.needsAnswer = c.isDue(record); c.needsAnswer && c.Terminal != nil && c.Terminal.IsFree() {
+		if record, err = c.askAndRecord(ctx, record); err != nil {
+			return nil, err
+		}
+	}
+	return record.pathsFor(c.scope()), nil
+}
+
+func (c *chooser) scope() scope { return scope{Script: c.Script, Grid: c.Answers.grid, Group: c.Group} }
+
+func (c *chooser) isDue(r folderRecord) bool {
+	return !r.Declined && len(c.filesOutside(r.pathsFor(c.scope()))) > 0 && !c.Answers.isUnattended()
+}
+
+// askAndRecord holds the login's lock, so that the concurrent commands of make -j ask one after the other and see each other's answers.
+func (c *chooser) askAndRecord(ctx context.Context, r folderRecord) (_ folderRecord, err error) {
+	unlock, err := c.Answers.lock(ctx)
+	if err != nil { // An answer that cannot be kept would make every command wait.
+		if ctx.Err() == nil {
+			c.Notify(notice.Warningf("cannot offer to send the folder's other files: %v", err).WithHint("to send them, use " + c.Wording.SendFolder))
+		}
+		return r, context.Cause(ctx)
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	if latest, err := c.Answers.load(c.resolved); err == nil { // The caller has reported a damaged record.
+		r = latest
+	}
+	if c.excludeByContent(&c.all); !c.isDue(r) || !c.Terminal.IsFree() {
+		return r, nil
+	}
+	agreed, err := c.ask(ctx, c.filesOutside(r.pathsFor(c.scope())))
+	var saveErr error
+	switch c.hasAsked = true; {
+	case errors.Is(err, keyboard.ErrNoAnswer):
+		saveErr = c.Answers.markUnattended()
+	case err != nil:
+		return r, err
+	}
+	if r.Declined = !agreed; agreed {
+		earlier := slices.DeleteFunc(r.pathsFor(c.scope()), func(name string) bool { return !c.exists(name) })
+		r.approve(c.scope(), slices.Concat(earlier, pathsOf(c.all.files), c.all.folders))
+	}
+	if err := errors.Join(saveErr, c.Answers.save(r)); err != nil {
+		c.Notify(notice.Warningf("your answer counts only for this job: %v", err))
+	} else if !agreed {
+		c.Notify(notice.Infof("these files are not sent, and gridctl will not ask again in this folder").
+			WithHint("to send them, use " + c.Wording.SendFolder + "; to be asked again, run gridctl forget-answers"))
+	}
+	return r, nil
+}
+
+func (p *project) exists(name string) bool {
+	_, err := p.root.Lstat(name)
+	return err == nil
+}
+
+// ask offers some files until the user's answer is not list.
+func (c *chooser) ask(ctx context.Context, files []file) (agreed bool, _ error) {
+	others, outputs := c.separateOutputs(files)
+	readers := sent.Job{Group: c.Group}.Readers()
+	question := fmt.Sprintf("Send them too, so that your script finds them? %s can read them. [y/N/list] ", strings.ToUpper(readers[:1])+readers[1:])
+	for text := c.overview(others, outputs); ; text = c.fullList(others, outputs) {
+		answer, err := c.Terminal.Ask(ctx, text+question)
+		if answer = strings.ToLower(strings.TrimSpace(answer)); err != nil || answer != "l" && answer != "list" {
+			return err == nil && (answer == "y" || answer == "yes"), err
+		}
+	}
+}
+
+// separateOutputs finds the files that gridctl has delivered, or that the job names as its outputs.
+func (p *project) separateOutputs(files []file) (others, outputs []file) {
+	written := results.UserWritten()
+	delivered := written.Outputs(p.Dir)
+	for _, f := range files {
+		if _, isTable := written.Table(p.local(f.path)); isTable || !delivered.Of(f.path).Time.IsZero() || p.IsOutput != nil && p.IsOutput(f.path) {
+			outputs = append(outputs, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	return others, outputs
+}
+
+func (c *chooser) overview(others, outputs []file) string {
+	place, verb, all := "here", "are", slices.Concat(others, outputs)
+	if c.resolved != results.Resolved(".") {
+		place = "in " + printable(c.Dir)
+	}
+	if len(all) == 1 {
+		verb = "is"
+	}
+	text := fmt.Sprintf("%s %s (%s) %s not sent:", program.Count(len(all), "more file"), place, program.Bytes(uint64(sizeOf(all))), verb)
+	if len(others) > 0 {
+		text += " " + summarize(others)
+	}
+	if len(outputs) > 0 {
+		text += "\n  outputs of earlier runs: " + summarize(outputs)
+	}
+	if names := describeExcluded(c.all.excluded); len(names) > 0 {
+		text += "\n  left out even after a yes: " + sent.List(names)
+	}
+	return text + "\n"
+}
+
+func (c *chooser) fullList(others, outputs []file) string {
+	var b strings.Builder
+	section := func(title string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(&b, "%s:\n  %s\n", title, strings.Join(lines, "\n  "))
+		}
+	}
+	withSizes := func(files []file) (lines []string) {
+		for _, f := range files {
+			lines = append(lines, fmt.Sprintf("%s (%s)", f.path, program.Bytes(uint64(f.bytes))))
+		}
+		return lines
+	}
+	excluded := describeExcluded(c.all.excluded)
+	section("Left out even after a yes", excluded[:min(len(excluded), maxFiles)])
+	section("Outputs of earlier runs, which a yes sends", withSizes(outputs))
+	section("Files that a yes sends", withSizes(others))
+	return b.String()
+}
+
+// summarize names some files on one line, by their top folders if necessary.
+func summarize(files []file) string {
+	var j sent.Job
+	for _, f := range files {
+		j.Files = append(j.Files, sent.File{Path: f.path, Named: true})
+	}
+	return sent.List(sent.Describe(j).Names)
+}
+
+// describeExcluded returns the exclusions that the user should know of, the large files first.
+func describeExcluded(excluded []exclusion) (names []string) {
+	var large []string
+	for _, e := range excluded {
+		switch text := fmt.Sprintf("%s (%s)", printable(e.path), e.reason); e.reason {
+		case unneeded, unlisted:
+		case tooLarge:
+			large = append(large, text)
+		default:
+			names = append(names, text)
+		}
+	}
+	return append(large, names...)
+}
+
+// printable quotes a name that could operate the terminal.
+func printable(name string) string {
+	if quoted := fmt.Sprintf("%q", name); quoted != `"`+strings.ReplaceAll(name, `\`, `\\`)+`"` {
+		return quoted
+	}
+	return name
+}

@@ -1,0 +1,40 @@
+package manifest
+
+import (
+	"slices"
+
+	"idlegrid/jobs/internal/imports"
+	"idlegrid/jobs/yamlfile"
+)
+
+// otherFiles adds the files and folders of Options.OtherFiles. Like imported modules, the files do not change the units' seeds.
+func (l *loader) otherFiles(f yamlfile.Field) {
+	var setting *bool
+	if f.Present() {
+		wanted, _ := l.Flag(f) // A wrong value is among the problems.
+		if setting = &wanted; wanted && l.options.OtherFiles == nil {
+			l.Wrong(f, "is not supported by this program", "use gridctl or the Go client, or list the files in inputs")
+		}
+	}
+	if len(l.Problems) > 0 || l.options.OtherFiles == nil {
+		return
+	}
+	var files []string
+	if files, l.otherFolders, l.abort = l.options.OtherFiles(l.spec, setting); l.abort != nil || len(files) == 0 {
+		return
+	}
+	for _, name := range files {
+		if l.isSent(name) || l.spec.split.has(name) {
+			continue
+		}
+		if err := l.checkFile(name); err != nil {
+			l.fault(l.top, name, err)
+			return
+		}
+		l.shared[name], l.spec.implicit[name], l.spec.others[name] = "the job's folder", true, true
+	}
+	// Some of the files may be scripts that the job starts. Reading those must add no file, because the user has seen the list.
+	imports.Project{IsFile: l.isSent, Read: l.readScript}.LoadedBy(l.namedScripts()...)
+	slices.Sort(l.spec.Scripts)
+	l.withinFileLimit(l.top)
+}
