@@ -161,3 +161,14 @@ func FuzzSelect(f *testing.F) {
 		}
 	})
 }
+
+func TestOthersExistEvenIfTheJobCreatesThem(t *testing.T) {
+	job := Job{FS: treeOf("res/a/1.txt|x/y/z/"), Scripts: scriptsOf(`os.makedirs("res/a")`), Others: []string{"res", "res/a", "x", "x/y", "x/y/z"}, Room: 100}
+	if got := Select(job); strings.Join(pathsOf(got), " ") != "res/a x/y/z" || got.Omitted != "" {
+		t.Errorf("got %+v", got)
+	}
+	job.Room = Size("res/a") + Size("x/y")
+	if got := Select(job); strings.Join(pathsOf(got), " ") != "res/a x/y" || got.Omitted != "x/y/z" {
+		t.Errorf("with little room: %+v", got)
+	}
+}

@@ -30,6 +30,7 @@ func TestWindowsSubmitter(t *testing.T) {
 	}
 	w.submitFromShells()
 	w.resumeInCmd()
+	w.sendFolderFromCmd()
 }
 
 // TestWindowsPythonPackage runs the package's own tests in Windows Python. Their units run there too.

@@ -11,10 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/coordinator/internal/terminaltest"
 )
 
 func TestKeygenAsksTwiceWithoutEcho(t *testing.T) {
-	person, program := openTerminal(t)
+	person, program := terminaltest.Open(t)
 	path, code, fd := filepath.Join(t.TempDir(), "key"), make(chan int, 1), int(program.Fd())
 	go func() { code <- ctl.Main([]string{"upgrade", "keygen", path}, program, io.Discard, program) }()
 	echoes := func() bool {

@@ -2,45 +2,20 @@ package ctl_test
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/coordinator/internal/terminaltest"
 	"idlegrid/jobs/testenv"
 )
-
-// openTerminal returns the two ends of a terminal: a person's and a program's.
-func openTerminal(t *testing.T) (person, program *os.File) {
-	t.Helper()
-	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = person.Close() })
-	if err := unix.IoctlSetPointerInt(int(person.Fd()), unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
-	n, err := unix.IoctlGetInt(int(person.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return person, program
-}
 
 // onTerminal runs gridctl for a person who answers its question, and returns what they saw.
 func onTerminal(t *testing.T, answer string, args ...string) string {
@@ -57,28 +32,7 @@ func onTerminal(t *testing.T, answer string, args ...string) string {
 // answering calls run with a terminal, answers the first question there, and returns the terminal's text.
 func answering(t *testing.T, answer string, run func(terminal *os.File)) string {
 	t.Helper()
-	person, program := openTerminal(t)
-	screen := make(chan string)
-	go func() {
-		var seen bytes.Buffer
-		for asked, part := false, make([]byte, 1024); ; {
-			n, err := person.Read(part)
-			seen.Write(part[:n])
-			if !asked && strings.Contains(seen.String(), "[y/N] ") {
-				asked = true
-				_, err = person.WriteString(answer + "\n")
-			}
-			if err != nil { // the program's end is closed
-				screen <- seen.String()
-				return
-			}
-		}
-	}()
-	run(program)
-	if err := program.Close(); err != nil {
-		t.Error(err)
-	}
-	return <-screen
+	return terminaltest.Converse(t, run, terminaltest.Reply{After: "[y/N] ", Text: answer + "\n"})
 }
 
 // TestAPersonIsAsked: at a terminal, cancel and results ask before they end a job, and anything but yes is no.
@@ -156,14 +110,9 @@ func TestQuestionBeforeSendingPrivateFiles(t *testing.T) {
 // inShell runs a line on a terminal, and returns the terminal's text, which ends with the exit code.
 func inShell(t *testing.T, dir, command, answer string) string {
 	t.Helper()
-	return answering(t, answer, func(terminal *os.File) {
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", command+"; echo exit code $?")
-		cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = dir, terminal, terminal, terminal
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-		if err := cmd.Run(); err != nil {
-			t.Error(err)
-		}
-	})
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", command+"; echo exit code $?")
+	cmd.Dir = dir
+	return terminaltest.Run(t, cmd, terminaltest.Reply{After: "[y/N", Text: answer + "\n"})
 }
 
 func TestQuestionsAboutResuming(t *testing.T) {

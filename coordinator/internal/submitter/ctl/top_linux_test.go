@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/coordinator/internal/terminaltest"
 )
 
 // frames sends what is drawn on a terminal, a frame at a time.
@@ -70,7 +71,7 @@ func TestTopOnATerminal(t *testing.T) {
 			t.Fatalf("%q: exit code %d, %s", args, code, &out)
 		}
 	}
-	person, program := openTerminal(t)
+	person, program := terminaltest.Open(t)
 	resize := func(columns, rows uint16) {
 		if err := unix.IoctlSetWinsize(int(person.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: columns, Row: rows}); err != nil {
 			t.Fatal(err)

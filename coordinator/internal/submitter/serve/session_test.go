@@ -58,6 +58,8 @@ type event struct {
 	Missing          []unsent.Missing
 	Withheld         []withheldFile
 	Folders, Listed  []string
+	Files, Unsent    []string
+	Whole            bool
 
 	Observation                    string
 	Observed, Unsettled, Mentioned []unsent.Missing

@@ -1,0 +1,86 @@
+"""The other files of the current folder."""
+
+import contextlib
+import os
+import sys
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import idlegrid
+from fake_grid import GridTest
+from idlegrid import _files
+from idlegrid._server import Server
+
+READER = "from pathlib import Path\ndef read(*parts): return path.read_text() if (path := Path(*parts)).exists() else 'default'"
+
+
+class SendFolder(GridTest):
+    def setUp(self):
+        super().setUp()
+        self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
+        self.read = self.cell(READER)["read"]
+        self.write("conf/rate", "1.2")
+
+    def test_calls_get_the_folder_without_private_files(self):
+        self.write("db.ini", "password = hunter2")
+        self.write(".env", "A=1")
+        (self.project / "a/b/c").mkdir(parents=True)
+        with self.executor(send_folder=True) as grid:
+            self.assertEqual(grid.submit(self.read, "conf", "rate").result(), "1.2")
+            self.assertEqual(grid.submit(eval, "sorted(__import__('glob').glob('**', recursive=True, include_hidden=True))[:5]").result(),
+                             [os.path.normpath(name) for name in ("a", "a/b", "a/b/c", "conf", "conf/rate")])
+            self.assertEqual(grid.submit(eval, "[__import__('os').path.exists(name) for name in ('db.ini', '.env')]").result(), [False, False])
+        self.assertIn("not sent with the folder: db.ini (may be private)", self.stderr.getvalue())
+
+    def test_each_round_gets_the_folder_as_it_is(self):
+        with self.executor(send_folder=True) as grid:
+            self.assertEqual(grid.submit(self.read, "conf", "later").result(), "default")
+            self.write("conf/later", "2")
+            self.assertEqual(grid.submit(self.read, "conf", "later").result(), "2")
+            self.write("conf/later", "password=hunter2")
+            self.assertEqual(grid.submit(self.read, "conf", "later").result(), "default")
+
+    def test_a_loop_searches_an_unchanged_folder_once(self):
+        self.enterContext(mock.patch.object(_files, "SETTLED_NANOSECONDS", -10**9))
+        ask = self.enterContext(mock.patch.object(self.grid.files_server, "ask", wraps=self.grid.files_server.ask))
+        with self.executor(send_folder=True) as grid:
+            self.assertEqual([future.result() for future in [grid.submit(abs, -n) for n in range(3)]], [0, 1, 2])
+        self.assertEqual([call.args[0] for call in ask.call_args_list].count("offer"), 1)
+
+    def test_the_files_of_calls_stay_with_those(self):
+        paths = [self.write(f"data/{n}.csv", "").relative_to(self.project) for n in range(2)]
+        with self.executor(send_folder=True) as grid:
+            seen = grid.map(self.cell("def f(path): return len(list(path.parent.iterdir()))")["f"], paths, name="alone")
+            self.assertEqual(list(seen), [1, 1])
+        self.assertFalse(any(job.unobserved for job in self.grid.jobs))
+
+    @unittest.skipUnless(sys.platform == "linux", "other systems ignore the case of names")
+    def test_trial_runs_only_while_something_stays_at_home(self):
+        for options, new_file in [({"send_folder": True}, "more"), ({"inputs": ["conf", "more"]}, "further")]:
+            with self.executor(**options) as grid:
+                grid.submit(self.read, "a").result()
+                self.write(new_file, "")
+                grid.submit(self.read, "a").result()
+        self.assertEqual([job.unobserved for job in self.grid.jobs], [True, True, True, False])
+
+    def test_the_limit(self):
+        with self.executor(send_folder=True) as grid:
+            grid.submit(abs, 1).result()
+            for n in range(1001):
+                self.write(f"out/{n}", "")
+            self.assertEqual(grid.submit(self.read, "conf", "rate").result(), "1.2")
+        self.assertIn("later calls get no new files", self.stderr.getvalue())
+        with self.executor(send_folder=True) as grid:
+            self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files.*\nhint: remove send_folder=True", grid.submit, abs, 1)
+
+    def test_a_hint_offers_the_folder_and_never_the_dot(self):
+        with self.executor() as grid:
+            grid.submit(str, Path(".")).result()
+        self.assertRegex(self.stderr.getvalue(), "name the files in inputs=\nhint: send_folder=True")
+
+    def test_bad_values_and_an_older_gridctl(self):
+        self.assertRaisesRegex(TypeError, "send_folder must be True or False", idlegrid.Executor, send_folder="no")
+        self.grid.is_old = True
+        with self.executor(send_folder=True) as grid:
+            self.assertRaisesRegex(idlegrid.GridError, "does not support send_folder", grid.submit, abs, 1)

@@ -1,0 +1,100 @@
+package draft
+
+import (
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/plan"
+)
+
+// checked prepares a job in the current folder, from some keys beside name.
+func checked(t *testing.T, keys string) *Draft {
+	t.Helper()
+	if err := os.WriteFile("job.yaml", []byte("name: j\n"+keys), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := prepared(t, Source{Path: "job.yaml"})
+	d.applyDefaults()
+	return d
+}
+
+func identityOf(t *testing.T, d *Draft) jobs.Digest {
+	t.Helper()
+	build, err := d.Spec.Build(jobs.KeyID{1}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := plan.Open(build.Manifest, build.ReadBlob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p.Identity
+}
+
+func TestOtherFilesChangeTheSeedsOnlyWithReuse(t *testing.T) {
+	inFolderWith(t, map[string]string{"run.sh": "true", "a.ini": "", "lib/deep/b": ""})
+	for keys, changes := range map[string]bool{
+		"command: sh run.sh\n": false, "command: 'true'\n": false, "command: sh run.sh\nreuse: true\n": true,
+	} {
+		without, with := checked(t, keys+"units: 2"), checked(t, keys+"units: 2\nsend_folder: true")
+		if got := identityOf(t, without) != identityOf(t, with); got != changes || !slices.Contains(with.Spec.Inputs, "lib/deep/b") {
+			t.Errorf("%q: the seeds change: %t; the inputs are %q", keys, got, with.Spec.Inputs)
+		}
+	}
+}
+
+func TestOtherFilesOfAJob(t *testing.T) {
+	inFolderWith(t, map[string]string{
+		"run.sh": "true", "job.lock": "", "a.ini": "", "units.txt": "1\n", "data/1.shp": "", "data/1.dbf": "", "data/2.shp": "", "out.png": "", "state": "",
+	})
+	const all = "a.ini data/1.dbf data/1.shp data/2.shp out.png run.sh state units.txt"
+	for keys, want := range map[string]string{
+		"units: 1":                   all,
+		"units: {lines: units.txt}":  all,
+		"units: {files: data/*.shp}": "a.ini out.png run.sh state units.txt",
+		"units: 1\nrequired_outputs: '*.png'\nrestart_files: state": "a.ini data/1.dbf data/1.shp data/2.shp run.sh units.txt",
+	} {
+		if got := strings.Join(checked(t, "command: sh run.sh\nsend_folder: true\n"+keys).Spec.Inputs, " "); got != want {
+			t.Errorf("%q: all units get %s", keys, got)
+		}
+	}
+}
+
+func TestTrialRunsAreSkippedIfNothingStaysAtHome(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("this system ignores the case of names")
+	}
+	inFolderWith(t, map[string]string{"run.sh": "true", "a.ini": "", "data/1": "", "data/2": ""})
+	for keys, want := range map[string]bool{
+		"units: 2":                                    false,
+		"units: 2\ninputs: [a.ini, data]":             true,
+		"units: 2\nsend_folder: true":                 true,
+		"units: 2\nsend_folder: true\nstdin: a.ini":   false,
+		"units: {files: data/1}\nsend_folder: true":   true,
+		"units: {files: 'data/*'}\nsend_folder: true": false,
+	} {
+		if got := checked(t, "command: sh run.sh\n"+keys).Spec.Job.Unobserved; got != want {
+			t.Errorf("%q: skipped: %t", keys, got)
+		}
+	}
+}
+
+func TestOnlyOwnCodeGetsAQuestion(t *testing.T) {
+	inFolderWith(t, map[string]string{"run.sh": "true", "tool.py": "", "a.txt": ""})
+	seen := map[string]string{}
+	for command, want := range map[string]bool{
+		"sh run.sh": true, "timeout 1h python tool.py": true, "python -m tool": true, "python -c 'print(1)'": true, "python -c 'print(2)'": true,
+		"sort a.txt": false, "sh -c 'sort a.txt | wc'": false, "python -m json.tool": false,
+	} {
+		script := ownCodeOf(checked(t, "units: 1\ncommand: "+command).Spec)
+		if (script != "") != want || want && seen[script] != "" {
+			t.Errorf("%s: %q, as for %q", command, script, seen[script])
+		}
+		seen[script] = command
+	}
+}

@@ -1,0 +1,52 @@
+package sent
+
+import (
+	"strings"
+	"testing"
+)
+
+var settingsFiles = map[[2]string]bool{
+	{"db.yaml", "host: a\npassword: hunter2\n"}:                       true,
+	{"db.yml", "db:\r\n  db_pass: 'hunter2'\r\n"}:                     true,
+	{"app.ini", "\ufeff[db]\nPassword = hunter2"}:                     true,
+	{"app.toml", `api_key = "abc"`}:                                   true,
+	{"app.json", `{"user":"a","apiKey":"abc"}`}:                       true,
+	{"login.txt", "\xff\xfep\x00w\x00d\x00=\x00a\x00b\x00c\x00d\x00"}: true,
+	{"fetch.py", `PASSWORD: str = "hunter2"`}:                         true,
+	{"fetch.py", `os.environ["API_KEY"] = "abc"`}:                     true,
+	{"fetch.py", `connect("DSN=a;UID=b;PWD=hunter2")`}:                true,
+	{"fetch.R", `password <- "hunter2"`}:                              true,
+	{"fetch.ipynb", `"password = \"hunter2\"\n",`}:                    true,
+	{"fetch", "#!/bin/sh\nexport PGPASSWORD=x"}:                       true,
+	{"run.bat", "set DB_PASSWORD=hunter2"}:                            true,
+	{"urls.csv", "name,url\na,postgres://me:hunter2@db/x"}:            true,
+	{"old.bak", "-----BEGIN RSA PRIVATE KEY-----"}:                    true,
+
+	{"db.yaml", "password: ${DB_PASSWORD}\nsecret: ''\ntoken: null\napi_key:\n"}:                       false,
+	{"model.yaml", "max_tokens: 1000\nsort_key: region\nn_pass: 10\nuse_auth: false\npath: data/a"}:    false,
+	{"app.json", `{"password_file": "pw.txt", "primary_key": "id", "pattern": "a*", "author": "Kim"}`}: false,
+	{"fetch.py", `password = getpass()` + "\n" + `token = os.environ["TOKEN"]; self.token = token`}:    false,
+	{"fetch.py", `if token == "end": pass`}:                                                            false,
+	{"words.csv", "token,password\nthe,1\n"}:                                                           false,
+	{"image.png", "\x00password: 'x'"}:                                                                 false,
+}
+
+func TestFileMayHoldCredentials(t *testing.T) {
+	for file, want := range settingsFiles {
+		if got := FileMayHoldCredentials(file[0], []byte(file[1])); got != want {
+			t.Errorf("%q: %t", file, got)
+		}
+	}
+}
+
+// FuzzFileMayHoldCredentials checks that no other line hides a password.
+func FuzzFileMayHoldCredentials(f *testing.F) {
+	for file := range settingsFiles {
+		f.Add(file[0], file[1])
+	}
+	f.Fuzz(func(t *testing.T, name, text string) {
+		if !FileMayHoldCredentials(name, []byte("\n"+strings.ReplaceAll(text, "\x00", "")+"\npassword='hunter2'\n")) {
+			t.Error("the password is not found")
+		}
+	})
+}

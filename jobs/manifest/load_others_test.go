@@ -1,0 +1,41 @@
+package manifest_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/manifest"
+)
+
+func TestOtherFiles(t *testing.T) {
+	dir := folder(t, map[string]string{
+		"run.py": "subprocess.run(['python', 'step.py'])", "step.py": "import helper, withheld", "helper.py": "os.environ['GRID_UNIT']", "withheld.py": "",
+	})
+	const job = "name: j\ncommand: python run.py\nreuse: true\nunits: {parameters: {a: [1, 2]}}\nsend_folder: true"
+	options := manifest.Options{OtherFiles: func(_ *manifest.Spec, setting *bool) (files, folders []string, _ error) {
+		if setting == nil || !*setting {
+			return nil, nil, errors.ErrUnsupported
+		}
+		return []string{"helper.py", "step.py"}, []string{"a", "a/b", "a/b/c"}, nil
+	}}
+	spec, err := options.Read(strings.NewReader(job), "job.yaml", dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"helper.py", "run.py", "step.py"}; !slices.Equal(spec.Inputs, want) || !slices.Equal(spec.Scripts, want) {
+		t.Errorf("the inputs are %q, and the scripts %q", spec.Inputs, spec.Scripts)
+	}
+	if !slices.Equal(spec.Job.Folders, []string{"a/b/c"}) || len(spec.Job.Env) != 1 {
+		t.Errorf("the folders are %q, and the variables %q", spec.Job.Folders, spec.Job.Env)
+	}
+	if _, err := options.Read(strings.NewReader(strings.Replace(job, "send_folder: true", "", 1)), "job.yaml", dir); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("the function's error became %v", err)
+	}
+	for value, want := range map[string]string{"true": "is not supported by this program", "maybe": "send_folder"} {
+		if got := problemsOf(t, dir, strings.Replace(job, "folder: true", "folder: "+value, 1)); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", value, got)
+		}
+	}
+}
