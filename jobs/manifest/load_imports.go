@@ -29,7 +29,7 @@ func (l *loader) imports() {
 	// A compiled program is sent only if the job names it, because a script may build its own.
 	list.Calls = slices.DeleteFunc(slices.Clone(list.Calls), func(c calls.Call) bool { return c.Language == "" && !l.isSent(c.Script) })
 	loaded := project.LoadedBy(list.Calls...)
-	loaded = append(loaded, project.LoadedBy(l.namedScripts()...)...)
+	loaded = append(loaded, project.LoadedBy(l.scriptsNamedIn(append(l.shellTexts(), l.scriptText.String()))...)...)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
 		l.addImport(name)
 	}
@@ -135,12 +135,12 @@ func (l *loader) shellTexts() (texts []string) {
 	return append(texts, script)
 }
 
-// namedScripts returns the scripts among the shared inputs that the job's code names. They may run in a way that is not a known call, as
+// scriptsNamedIn returns the scripts among the shared inputs that some texts name. They may run in a way that is not a known call, as
 // through Python's subprocess.
-func (l *loader) namedScripts() (scripts []calls.Call) {
+func (l *loader) scriptsNamedIn(texts []string) (scripts []calls.Call) {
 	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`|&;<>()[]"',`, r) }
 	isFound := map[string]bool{}
-	for _, text := range append(l.shellTexts(), l.scriptText.String()) {
+	for _, text := range texts {
 		for word := range strings.FieldsFuncSeq(text, isSeparator) {
 			if name := path.Clean(word); l.shared[name] != "" && !isFound[name] && calls.HasScriptExtension(name) {
 				scripts, isFound[name] = append(scripts, calls.Call{Script: name}), true

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"slices"
+	"strings"
 
 	"idlegrid/jobs/internal/imports"
 	"idlegrid/jobs/yamlfile"
@@ -34,7 +35,21 @@ func (l *loader) otherFiles(f yamlfile.Field) {
 		l.shared[name], l.spec.implicit[name], l.spec.others[name] = "the job's folder", true, true
 	}
 	// Some of the files may be scripts that the job starts. Reading those must add no file, because the user has seen the list.
-	imports.Project{IsFile: l.isSent, Read: l.readScript}.LoadedBy(l.namedScripts()...)
+	imports.Project{IsFile: l.isSent, Read: l.readScript}.LoadedBy(l.scriptsNamedIn(l.linesThatMayRunScripts())...)
 	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
+}
+
+// linesThatMayRunScripts leaves out most comments, because a folder often has scripts that the code only refers to, such as setup.py.
+// Their packages would change the job.
+func (l *loader) linesThatMayRunScripts() []string {
+	lines := l.shellTexts()
+	for _, script := range l.scripts {
+		for line := range strings.Lines(script.Text) {
+			if !strings.HasPrefix(strings.TrimSpace(line), "#") && (script.Shell != "" || strings.ContainsAny(line, `"'`)) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines
 }

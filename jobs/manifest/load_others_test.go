@@ -11,20 +11,21 @@ import (
 
 func TestOtherFiles(t *testing.T) {
 	dir := folder(t, map[string]string{
-		"run.py": "subprocess.run(['python', 'step.py'])", "step.py": "import helper, withheld", "helper.py": "os.environ['GRID_UNIT']", "withheld.py": "",
+		"run.py": "subprocess.run(['python', 'step.py'])\n  # See 'setup.py'\n'''\nor setup.py\n'''", "setup.py": "",
+		"step.py": "import helper, withheld", "helper.py": "os.environ['GRID_UNIT']", "withheld.py": "",
 	})
 	const job = "name: j\ncommand: python run.py\nreuse: true\nunits: {parameters: {a: [1, 2]}}\nsend_folder: true"
 	options := manifest.Options{OtherFiles: func(_ *manifest.Spec, setting *bool) (files, folders []string, _ error) {
 		if setting == nil || !*setting {
 			return nil, nil, errors.ErrUnsupported
 		}
-		return []string{"helper.py", "step.py"}, []string{"a", "a/b", "a/b/c"}, nil
+		return []string{"helper.py", "setup.py", "step.py"}, []string{"a", "a/b", "a/b/c"}, nil
 	}}
 	spec, err := options.Read(strings.NewReader(job), "job.yaml", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"helper.py", "run.py", "step.py"}; !slices.Equal(spec.Inputs, want) || !slices.Equal(spec.Scripts, want) {
+	if strings.Join(spec.Inputs, " ") != "helper.py run.py setup.py step.py" || strings.Join(spec.Scripts, " ") != "helper.py run.py step.py" {
 		t.Errorf("the inputs are %q, and the scripts %q", spec.Inputs, spec.Scripts)
 	}
 	if !slices.Equal(spec.Job.Folders, []string{"a/b/c"}) || len(spec.Job.Env) != 1 {

@@ -45,6 +45,7 @@ class Offer:
         self._server, self._progress, self._values, self._setting, self._destination = server, progress, values, setting, destination
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
+        self._latest: dict[object, Event] = {}  # by the current folder
         self._per_call: dict[str, set[str]] = {}  # the files in the arguments of all calls so far, by the current folder
 
     def select(self, shared: Set[str], per_call: list[Set[str]], folders: Iterable[str], has_own_code: bool) -> OtherFiles:
@@ -78,12 +79,12 @@ class Offer:
         if earlier and not self._sends_files(earlier.event):
             return _Answer(earlier.event | {"whole": False}, None)
         try:
-            event = self._ask(description | {"per_unit": list(per_call)})
+            event = self._latest[description["dir"]] = self._ask(description | {"per_unit": list(per_call)})
         except GridError as error:
-            if earlier is None or error.kind != "invalid":
+            if description["dir"] not in self._latest or error.kind != "invalid":
                 raise
             self._progress.note(warning(f"later calls get no new files of the folder: {error}"))  # Probably the calls have filled it.
-            return _Answer(earlier.event | {"whole": False}, None)
+            return _Answer(self._latest[description["dir"]] | {"whole": False}, None)
         for notice in map(notice_of, event.get("notices", ())):
             self._progress.note(notice._replace(topic=notice.text.partition(":")[0]))  # Its list of files may keep growing.
         stamps = _stamps(event)

@@ -133,10 +133,15 @@ class Files(HomeTest):
             self.assertIs(self.call(f), False)
             self.assert_shown("a.ini (mentioned in f)")
 
+    def keep_a_file_at_home(self):
+        """Calls that have the whole folder get no trial runs."""
+        self.write(".editorconfig", "")
+
     def rounds_with_trials(self):
         return [number for number, job in enumerate(self.grid.jobs) if not job.unobserved]
 
     def test_later_rounds_of_a_function_get_no_trials(self):
+        self.keep_a_file_at_home()
         with self.executor() as grid:
             for self.grid.observation, label in [(None, "a"), ("{}", "b"), ("{}", "c"), ("{}", "d")]:
                 grid.submit(lambda: label).result()
@@ -145,6 +150,7 @@ class Files(HomeTest):
         self.assertEqual(self.rounds_with_trials(), [0, 1, 4])
 
     def test_all_jobs_of_the_first_map_get_trials(self):
+        self.keep_a_file_at_home()
         self.grid.observation = "{}"
         with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
             list(grid.map(abs, range(10)))
@@ -154,6 +160,7 @@ class Files(HomeTest):
         self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
 
     def test_all_jobs_of_the_first_loop_of_submit_calls_get_trials(self):
+        self.keep_a_file_at_home()
         self.grid.observation = "{}"
         with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
             self.assertEqual([future.result() for future in [grid.submit(abs, -n) for n in range(10)]], list(range(10)))
@@ -164,6 +171,7 @@ class Files(HomeTest):
         self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
 
     def test_a_new_executor_gets_trials_again(self):
+        self.keep_a_file_at_home()
         self.grid.observation = "{}"
         for number in range(2):
             self.call(abs, number)
@@ -171,6 +179,7 @@ class Files(HomeTest):
         self.assertNotIn("first round", self.stderr.getvalue())
 
     def test_a_round_whose_calls_raised_does_not_count(self):
+        self.keep_a_file_at_home()
         self.grid.observation = "{}"
         with self.executor() as grid:
             for text in ["typo", "1", "2", "3"]:
@@ -189,6 +198,7 @@ class Files(HomeTest):
         self.assert_shown("a.ini (mentioned in f)")
 
     def test_trials_are_repeated_once_if_a_missing_file_appears(self):
+        self.keep_a_file_at_home()
         self.grid.observation = '{"missing": ["1.ini", "3.ini"]}'
         with self.executor() as grid:
             for number in range(5):
@@ -204,6 +214,7 @@ class Files(HomeTest):
         self.assert_shown("a.ini (mentioned in f)")
 
     def test_a_failed_review_loses_no_result(self):
+        self.keep_a_file_at_home()
         self.grid.observation, ask = "{}", self.grid.files_server.ask
         self.grid.files_server.ask = lambda request, **fields: ask(request, **fields | ({"path": "absent"} if request == "review" else {}))
         self.assertEqual(self.call(abs, -1), 1)

@@ -68,8 +68,10 @@ func ForgetAll(login string) error { return os.RemoveAll(filepath.Join(login, an
 type folderRecord struct {
 	Folder string `json:"folder"`
 	// Declined ends all questions. The earlier approvals still count, so that a job does not lose its files.
-	Declined  bool       `json:"declined,omitempty"`
-	Approvals []approval `json:"approvals,omitempty"`
+	Declined bool `json:"declined,omitempty"`
+	// DeclinedOutputs is a no to a question that had only the outputs of earlier runs. Other new files still get a question.
+	DeclinedOutputs bool       `json:"declined_outputs,omitempty"`
+	Approvals       []approval `json:"approvals,omitempty"`
 }
 
 // scope identifies the jobs that share an approval.

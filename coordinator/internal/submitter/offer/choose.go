@@ -3,8 +3,8 @@ package offer
 import (
 	"context"
 	"io/fs"
-	"path"
 	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
@@ -103,7 +103,8 @@ func (c *chooser) chooseAll() (survey, error) {
 
 // chooseByAnswer returns the files to which the user has agreed. They still go if the folder has since outgrown the limits.
 func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
-	approved, err := c.approvedPaths(ctx)
+	record, err := c.loadAnswers(ctx)
+	approved := record.pathsFor(c.scope())
 	if err != nil || len(approved) == 0 {
 		return survey{}, err
 	}
@@ -114,26 +115,32 @@ func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
 			"run gridctl forget-answers in that folder, and name the files that the job needs with %s", c.Wording.Inputs)
 	}
 	c.excludeByContent(&chosen)
-	unsent := c.filesOutside(pathsOf(chosen.files))
-	hasUnsent := map[string]bool{}
-	for _, f := range unsent {
-		folders.AddWithParents(hasUnsent, path.Dir(f.path))
-	}
-	for _, dir := range c.all.folders { // A new folder goes unless it would wrongly look empty.
-		if !hasUnsent[dir] {
-			chosen.folders = append(chosen.folders, dir)
-		}
-	}
+	chosen.folders = append(chosen.folders, c.completeFolders(pathsOf(chosen.files))...)
 	if chosen.folders = slices.Compact(slices.Sorted(slices.Values(chosen.folders))); c.hasAsked {
 		return chosen, nil
 	}
 	c.reportExcluded(chosen.excluded)
-	if unsent = c.filesOutside(approved); len(unsent) > 0 {
+	if unsent := c.newFiles(record); len(unsent) > 0 {
 		c.Notify(notice.Infof("not sent, because your answer for this folder does not cover them: %s", summarize(unsent)))
 	} else if c.all.refusal != nil {
 		c.Notify(notice.Infof("only the files that you have agreed to are sent, because the folder now %v", c.all.refusal))
 	}
 	return chosen, nil
+}
+
+// completeFolders returns the visible folders that have no offered file outside a sorted list. The others would wrongly look empty.
+func (c *chooser) completeFolders(paths []string) []string {
+	isIncomplete := foldersOf(pathsOf(c.filesOutside(paths)))
+	return slices.DeleteFunc(slices.Clone(c.all.folders), func(dir string) bool { return isIncomplete[dir] })
+}
+
+// foldersOf returns the folders that have some files at any depth.
+func foldersOf(files []string) map[string]bool {
+	found := map[string]bool{}
+	for _, name := range files {
+		folders.AddWithParents(found, name[:max(strings.LastIndexByte(name, '/'), 0)]) // This is faster than path.Dir.
+	}
+	return found
 }
 
 // filesOutside returns the files of the whole offer that a sorted list lacks.
@@ -163,10 +170,7 @@ func (c *chooser) describe(chosen survey) Choice {
 	staysHome := slices.ContainsFunc(c.all.excluded, func(e exclusion) bool { return e.reason != unneeded })
 	// If the letter case does not matter here, only a trial run finds the names that a Linux PC would miss.
 	choice.hasAllFiles = c.all.refusal == nil && len(choice.Unsent) == 0 && !staysHome && !c.ignoresCase()
-	hasFiles := map[string]bool{}
-	for _, name := range choice.Files {
-		folders.AddWithParents(hasFiles, path.Dir(name))
-	}
+	hasFiles := foldersOf(choice.Files)
 	choice.emptyFolders = slices.DeleteFunc(slices.Clone(c.all.folders), func(dir string) bool { return hasFiles[dir] || c.hasSentFiles(dir) })
 	return choice
 }

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/user"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -23,8 +25,9 @@ type project struct {
 	fsys     fs.FS
 	resolved string // the folder's absolute path without links
 
-	sent, sentFolders map[string]bool   // by lookupKey
-	byContent         map[string]reason // the files that have been read
+	sent        map[string][]string // the names of the sent files by their folder with its final slash, both as lookupKey
+	sentFolders map[string]bool     // by lookupKey
+	byContent   map[string]reason   // the files that have been read
 }
 
 func openProject(j *Job) (*project, error) {
@@ -34,13 +37,13 @@ func openProject(j *Job) (*project, error) {
 	}
 	p := &project{
 		Job: j, root: root, fsys: os.DirFS(j.Dir), resolved: results.Resolved(j.Dir),
-		sent: make(map[string]bool, len(j.Sent)), sentFolders: map[string]bool{}, byContent: map[string]reason{},
+		sent: map[string][]string{}, byContent: map[string]reason{},
 	}
 	for _, name := range j.Sent {
-		name = lookupKey(name)
-		p.sent[name] = true
-		folders.AddWithParents(p.sentFolders, name[:max(strings.LastIndexByte(name, '/'), 0)])
+		dir, base := path.Split(lookupKey(name))
+		p.sent[dir] = append(p.sent[dir], base)
 	}
+	p.sentFolders = foldersOf(slices.Collect(maps.Keys(p.sent)))
 	return p, nil
 }
 
@@ -55,7 +58,16 @@ func lookupKey(name string) string {
 	return strings.ToLower(name)
 }
 
-func (p *project) isSent(name string) bool      { return p.sent[lookupKey(name)] }
+// sentIn returns the set of the sent files with a prefix such as data/. Small sets are much faster than one of a million paths.
+func (p *project) sentIn(prefix string) map[string]bool {
+	names := p.sent[lookupKey(prefix)]
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
 func (p *project) hasSentFiles(dir string) bool { return p.sentFolders[lookupKey(dir)] }
 func (p *project) local(name string) string     { return filepath.Join(p.Dir, filepath.FromSlash(name)) }
 

@@ -39,27 +39,34 @@ func (t terminal) Ask(ctx context.Context, text string) (string, error) {
 	return t.Keyboard.Ask(ctx, t.screen, text, answerTimeout)
 }
 
-// approvedPaths returns the sorted files and folders to which the user has agreed, after a question if one is due.
-func (c *chooser) approvedPaths(ctx context.Context) (_ []string, err error) {
+// loadAnswers returns the folder's record, after a question if one is due.
+func (c *chooser) loadAnswers(ctx context.Context) (folderRecord, error) {
 	if c.Script == "" || c.Answers.dir == "" {
-		return nil, nil
+		return folderRecord{}, nil
 	}
-	record, err := c.Answers.load(c.resolved)
+	r, err := c.Answers.load(c.resolved)
 	if err != nil {
 		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
 	}
-	if c.needsAnswer = c.isDue(record); c.needsAnswer && c.Terminal != nil && c.Terminal.IsFree() {
-		if record, err = c.askAndRecord(ctx, record); err != nil {
-			return nil, err
-		}
+	if c.needsAnswer = c.isDue(r); c.needsAnswer && c.Terminal != nil && c.Terminal.IsFree() {
+		return c.askAndRecord(ctx, r)
 	}
-	return record.pathsFor(c.scope()), nil
+	return r, nil
 }
 
 func (c *chooser) scope() scope { return scope{Script: c.Script, Grid: c.Answers.grid, Group: c.Group} }
 
+// newFiles returns the files of the offer that are neither approved nor declined outputs.
+func (c *chooser) newFiles(r folderRecord) []file {
+	files := c.filesOutside(r.pathsFor(c.scope()))
+	if r.DeclinedOutputs {
+		files, _ = c.separateOutputs(files)
+	}
+	return files
+}
+
 func (c *chooser) isDue(r folderRecord) bool {
-	return !r.Declined && len(c.filesOutside(r.pathsFor(c.scope()))) > 0 && !c.Answers.isUnattended()
+	return !r.Declined && len(c.newFiles(r)) > 0 && !c.Answers.isUnattended()
 }
 
 // askAndRecord holds the login's lock, so that the concurrent commands of make -j ask one after the other and see each other's answers.
@@ -78,22 +85,28 @@ func (c *chooser) askAndRecord(ctx context.Context, r folderRecord) (_ folderRec
 	if c.excludeByContent(&c.all); !c.isDue(r) || !c.Terminal.IsFree() {
 		return r, nil
 	}
-	agreed, err := c.ask(ctx, c.filesOutside(r.pathsFor(c.scope())))
+	others, outputs := c.separateOutputs(c.newFiles(r))
+	agreed, err := c.ask(ctx, others, outputs)
 	var saveErr error
+	subject := "in this folder"
 	switch c.hasAsked = true; {
 	case errors.Is(err, keyboard.ErrNoAnswer):
-		saveErr = c.Answers.markUnattended()
+		r.Declined, saveErr = true, c.Answers.markUnattended()
 	case err != nil:
 		return r, err
-	}
-	if r.Declined = !agreed; agreed {
+	case agreed:
 		earlier := slices.DeleteFunc(r.pathsFor(c.scope()), func(name string) bool { return !c.exists(name) })
-		r.approve(c.scope(), slices.Concat(earlier, pathsOf(c.all.files), c.all.folders))
+		paths := slices.Sorted(slices.Values(slices.Concat(earlier, pathsOf(others), pathsOf(outputs))))
+		r.approve(c.scope(), append(paths, c.completeFolders(paths)...))
+	case len(others) == 0:
+		r.DeclinedOutputs, subject = true, "about outputs in this folder"
+	default:
+		r.Declined = true
 	}
 	if err := errors.Join(saveErr, c.Answers.save(r)); err != nil {
 		c.Notify(notice.Warningf("your answer counts only for this job: %v", err))
 	} else if !agreed {
-		c.Notify(notice.Infof("these files are not sent, and gridctl will not ask again in this folder").
+		c.Notify(notice.Infof("these files are not sent, and gridctl will not ask again %s", subject).
 			WithHint("to send them, use " + c.Wording.SendFolder + "; to be asked again, run gridctl forget-answers"))
 	}
 	return r, nil
@@ -105,8 +118,7 @@ func (p *project) exists(name string) bool {
 }
 
 // ask offers some files until the user's answer is not list.
-func (c *chooser) ask(ctx context.Context, files []file) (agreed bool, _ error) {
-	others, outputs := c.separateOutputs(files)
+func (c *chooser) ask(ctx context.Context, others, outputs []file) (agreed bool, _ error) {
 	readers := sent.Job{Group: c.Group}.Readers()
 	question := fmt.Sprintf("Send them too, so that your script finds them? %s can read them. [y/N/list] ", strings.ToUpper(readers[:1])+readers[1:])
 	for text := c.overview(others, outputs); ; text = c.fullList(others, outputs) {

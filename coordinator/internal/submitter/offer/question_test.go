@@ -146,6 +146,22 @@ func TestANoHoldsForTheFolderUntilItIsForgotten(t *testing.T) {
 	}
 }
 
+func TestANoToOutputsDoesNotHideLaterFiles(t *testing.T) {
+	d := newDesk(t)
+	d.expect(says("y"), 1, "a.ini", "lib/b.py")
+	d.job.IsOutput = func(name string) bool { return strings.HasPrefix(name, "out/") }
+	put(t, ".", map[string]string{"out/1": ""})
+	d.expect(says("n"), 1, "a.ini", "lib/b.py")
+	put(t, ".", map[string]string{"out/2": ""})
+	if d.expect(says(), 0, "a.ini", "lib/b.py"); d.messages != "" {
+		t.Errorf("the messages are %q", d.messages)
+	}
+	put(t, ".", map[string]string{"c": ""})
+	if got := d.expect(says("y"), 1, "a.ini", "c", "lib/b.py"); slices.Contains(got.Folders, "out") {
+		t.Errorf("the folders are %q", got.Folders)
+	}
+}
+
 func TestNoQuestion(t *testing.T) {
 	d := newDesk(t)
 	d.expect(&person{answers: []string{"y"}, isBusy: true}, 0)

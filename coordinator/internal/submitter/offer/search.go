@@ -96,14 +96,17 @@ func (s *survey) sortExcluded() {
 
 // visit examines a folder and its entries.
 func (s *search) visit(dir string, isBehindLink bool) {
-	isFirst := true
+	isFirst, prefix := true, strings.TrimPrefix(dir+"/", "./")
+	isSent := s.sentIn(prefix)
 	err := s.eachBatch(dir, func(entries []fs.DirEntry) bool {
 		if isFirst && !s.enter(dir, entries) {
 			return false
 		}
 		isFirst = false
-		prefix := strings.TrimPrefix(dir+"/", "./")
 		for _, e := range entries {
+			if isSent[lookupKey(e.Name())] {
+				continue
+			}
 			if s.examine(prefix+e.Name(), e, isBehindLink); s.refusal != nil {
 				return false
 			}
@@ -174,7 +177,6 @@ func (s *search) examine(name string, e fs.DirEntry, isBehindLink bool) {
 		} else {
 			s.visit(name, isBehindLink)
 		}
-	case s.isSent(name):
 	case e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // A junction of Windows is irregular.
 		s.examineLink(name, isBehindLink)
 	default:

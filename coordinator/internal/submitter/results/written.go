@@ -62,6 +62,9 @@ func (w Written) findTable(path string) (r TableRecord, line string, ours bool) 
 	if err != nil {
 		return TableRecord{}, "", false
 	}
+	if _, err := os.Stat(filepath.Join(w.Dir, entryName("table", path))); err != nil { // This saves reading the file.
+		return TableRecord{}, "", false
+	}
 	digest, err := digestOfTable(path)
 	intact := err == nil && w.read(entryName("table", path), func(text string) error {
 		if strings.HasPrefix(text, digest.String()) {

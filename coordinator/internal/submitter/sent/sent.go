@@ -149,15 +149,25 @@ func topLevelGroups(files []File) []fileGroup {
 	if len(groups) <= maxNames {
 		return groups
 	}
-	return groupBy(files, func(file string) string {
-		name := topLevelName(file)
+	patternOf := func(name string) string {
+		name = topLevelName(name)
 		if extension := path.Ext(name); extension != "" && extension != name {
 			return "*" + extension
 		}
-		if i := strings.IndexAny(name, "0123456789"); i >= 0 && name != file {
+		if i := strings.IndexAny(name, "0123456789"); i >= 0 && strings.HasSuffix(name, "/") {
 			return name[:i] + "[0-9]*/"
 		}
 		return name
+	}
+	names := map[string]int{} // by pattern
+	for _, g := range groups {
+		names[patternOf(g.name)]++
+	}
+	return groupBy(files, func(file string) string {
+		if pattern := patternOf(file); names[pattern] > 1 {
+			return pattern
+		}
+		return topLevelName(file)
 	})
 }
 

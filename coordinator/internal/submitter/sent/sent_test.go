@@ -24,6 +24,7 @@ func TestSummary(t *testing.T) {
 		"4 files (4 bytes): data/ (2 files), fit.py, lib/a.py" + public:                                  {Files: files("fit.py data/a data/b/c lib/a.py")},
 		"63 files (63 bytes): *.csv (30 files), run[0-9]*/ (30 files), hr/ (2 files), pay.xlsx" + public: {Files: files(many)},
 		"12 files (12 bytes): a, b, c, d, e, f, g, h, i, j and 2 more" + public:                          {Files: files("a b c d e f g h i j k l")},
+		"12 files (12 bytes): v2/ (2 files), a, b, c, d, e, f, g, h, i and 1 more" + public:              {Files: files("a b c d e f g h i j v2/k v2/l")},
 		`2 files (2 bytes): "a\nb", c` + public:                                                          {Files: files("a\nb c")},
 		"no files; 2 variables: A, B; 1 folder name" + public:                                            {Variables: []string{"A", "B"}, Folders: []string{"out"}},
 		"no files; the job is encrypted for this login and the machines of group hr":                     {Group: "hr"},
