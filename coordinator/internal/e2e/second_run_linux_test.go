@@ -93,19 +93,26 @@ var secondRuns = []struct{ name, script, stdout string }{
 	},
 }
 
-// TestSecondRunInTheSameFolder checks that the files which a first run leaves do not change the result of the second.
-func TestSecondRunInTheSameFolder(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
+// pythonAndPackage returns a Python with the tests' libraries, and the folder of this tree's Python package.
+func pythonAndPackage(t *testing.T) (python, pkg string) {
+	t.Helper()
 	needMicromamba(t)
 	python, err := cachedCondaPython(pythonTestPackages)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pkg, err := filepath.Abs("../../client/python")
+	pkg, err = filepath.Abs("../../client/python")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return python, pkg
+}
+
+// TestSecondRunInTheSameFolder checks that the files which a first run leaves do not change the result of the second.
+func TestSecondRunInTheSameFolder(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	python, pkg := pythonAndPackage(t)
 	g := nativeGridOf(patientGrid(t, 3*patience), 1)
 	g.put(g.path("project", "empty"), "")
 	for _, c := range secondRuns {

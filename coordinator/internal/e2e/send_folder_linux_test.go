@@ -24,7 +24,7 @@ var quietReaders = []struct {
 }{
 	{"late", "1", map[string]string{"conf/rate.txt": "1.2", "script.py": `import pathlib, time
 while time.process_time() < 5: pass
-path = pathlib.Path("conf", "RATE.TXT".lower())
+path = pathlib.Path("conf", "txt.etar"[::-1])
 print(path.read_text() if path.exists() else 1)
 `}, ""},
 	{"rare", strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz0123456789ABCD", ""), " "), map[string]string{"special/k.txt": "7", "script.py": `import pathlib, sys
@@ -117,15 +117,7 @@ func TestAMakefileWaitsOnce(t *testing.T) {
 func TestQuestionsOfSubmitAndPython(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	needMicromamba(t)
-	python, err := cachedCondaPython(pythonTestPackages)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkg, err := filepath.Abs("../../client/python")
-	if err != nil {
-		t.Fatal(err)
-	}
+	python, pkg := pythonAndPackage(t)
 	g := nativeGridOf(patientGrid(t, 3*patience), 1)
 	g.putAll("yaml", map[string]string{"job.yaml": "name: rate\ncommand: sh run.sh\nunits: 1\n", "run.sh": "cat r?te || echo default; date >out", "rate": "sent\n"})
 	g.putAll("python", map[string]string{"rate": "sent\n", "main.py": `import idlegrid, pathlib
@@ -160,14 +152,14 @@ func (w wineLaptop) sendFolderFromCmd() {
 		w.putAll(c.name, c.files)
 		w.putAll(c.name+"-direct", c.files)
 		values := strings.ReplaceAll(c.values, "/", `\`)
-		w.put(w.path("direct.bat"), "@echo off\r\n(for %%v in ("+values+") do python script.py %%v) >out.txt\r\n")
-		w.expect(0, w.in(c.name+"-direct", "cmd", "/c", `T:\direct.bat`))
+		w.put(w.path("direct.bat"), "@echo off\r\nfor %%v in ("+values+") do python script.py %%v\r\n")
+		w.put(w.path(c.name+"-direct", "out.txt"), w.output(w.in(c.name+"-direct", "cmd", "/c", `T:\direct.bat`)))
 		w.put(w.path("lines.bat"), "@echo off\r\ngridctl parallel --replace python script.py ::: "+values+" >out.txt\r\nexit %errorlevel%\r\n")
 		cmd := w.windows("cmd", "/c", `T:\lines.bat`)
 		cmd.Dir, cmd.Env = w.path(c.name), append(w.in(c.name).Env, "TERM=xterm")
 		seen := terminaltest.Run(w.t, cmd, terminaltest.Reply{Text: "n\r"}, terminaltest.Reply{After: folderQuestion, Text: "yx\x7f\r"})
 		name := cmp.Or(c.output, "out.txt")
-		if got, want := w.read(c.name+"/"+name), strings.ReplaceAll(w.read(c.name+"-direct/"+name), "\r", ""); got != want {
+		if got, want := w.read(c.name+"/"+name), strings.ReplaceAll(w.read(c.name+"-direct/"+name), "\r", ""); got != want || strings.Contains(seen, "out.txt") {
 			w.t.Errorf("%s: got %q, expected %q\n%s", c.name, got, want, seen)
 		}
 	}

@@ -180,7 +180,7 @@ func (s *search) examine(name string, e fs.DirEntry, isBehindLink bool) {
 	case e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // A junction of Windows is irregular.
 		s.examineLink(name, isBehindLink)
 	default:
-		s.examineFile(name, e.Info)
+		s.examineFile(name)
 	}
 }
 
@@ -190,7 +190,7 @@ func (s *search) examineLink(name string, isBehindLink bool) {
 	case why != "":
 		s.exclude(name, cmp.Or(s.reasonByName(name), why))
 	case !target.IsDir():
-		s.examineFile(name, func() (fs.FileInfo, error) { return target, nil })
+		s.examineFile(name)
 	case isBehindLink: // Links may form a cycle.
 		s.exclude(name+"/", nestedLink)
 	default:
@@ -198,8 +198,9 @@ func (s *search) examineLink(name string, isBehindLink bool) {
 	}
 }
 
-func (s *search) examineFile(name string, stat func() (fs.FileInfo, error)) {
-	info, err := stat()
+// examineFile also takes a link that is known to lead inside.
+func (s *search) examineFile(name string) {
+	info, err := os.Stat(s.local(name)) // On Windows, a listing may have an old size, and may not identify the file.
 	if errors.Is(err, fs.ErrNotExist) { // Another program has just deleted it.
 		return
 	} else if err != nil {
