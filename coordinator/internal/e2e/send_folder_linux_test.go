@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -156,7 +157,7 @@ func (w wineLaptop) sendFolderFromCmd() {
 		w.put(w.path(c.name+"-direct", "out.txt"), w.output(w.in(c.name+"-direct", "cmd", "/c", `T:\direct.bat`)))
 		w.put(w.path("lines.bat"), "@echo off\r\ngridctl parallel --replace python script.py ::: "+values+" >out.txt\r\nexit %errorlevel%\r\n")
 		cmd := w.windows("cmd", "/c", `T:\lines.bat`)
-		cmd.Dir, cmd.Env = w.path(c.name), append(w.in(c.name).Env, "TERM=xterm")
+		cmd.Dir, cmd.Env = w.path(c.name), slices.Concat(w.in(c.name).Env, []string{"TERM=xterm"})
 		seen := terminaltest.Run(w.t, cmd, terminaltest.Reply{Text: "n\r"}, terminaltest.Reply{After: folderQuestion, Text: "yx\x7f\r"})
 		name := cmp.Or(c.output, "out.txt")
 		if got, want := w.read(c.name+"/"+name), strings.ReplaceAll(w.read(c.name+"-direct/"+name), "\r", ""); got != want || strings.Contains(seen, "out.txt") {

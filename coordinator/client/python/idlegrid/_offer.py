@@ -125,7 +125,7 @@ def _stamp_of(name: str) -> tuple[int, int] | None:
 
 def _main_script() -> str:
     """Return the path of the script that submits the calls. It is not sent, because the calls have the functions that they need."""
-    path = getattr(sys.modules.get("__main__"), "__file__", None)
+    path: str | None = getattr(sys.modules.get("__main__"), "__file__", None)
     return os.path.realpath(path) if path else "<interactive>"
 
 

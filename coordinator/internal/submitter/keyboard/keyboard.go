@@ -59,7 +59,7 @@ func (k *Keyboard) Read(p []byte) (int, error) { return k.file.Read(p) }
 // Close does not wait for a pending Read, and leaves standard input open.
 func (k *Keyboard) Close() {
 	if !k.isStdin {
-		go k.file.Close() // Nothing was written.
+		go func() { _ = k.file.Close() }() // Nothing was written.
 	}
 }
 
