@@ -39,6 +39,7 @@ class Function:
     folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
     has_whole_folder: bool = False  # Its calls need no trial runs.
+    other_files: list[str] | None = None  # that go with the folder; None if that is not sent
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:

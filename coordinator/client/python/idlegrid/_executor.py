@@ -26,7 +26,7 @@ from ._named import NamedMap
 from ._notice import warning
 from ._pickling import CallPickler, Pickled, name_of
 from ._prepare import Preparer, Settings
-from ._progress import Progress
+from ._progress import Progress, listing
 from ._runner_settings import Snapshot, read_settings
 from ._scheduler import Policy, Scheduler
 from ._sent import Destination, Sent
@@ -227,11 +227,15 @@ class Executor(concurrent.futures.Executor):
         files = {*function.attachments, *(file for call in calls for file in call.arguments.attachments)}
         own_files = (file for file in files if not file.name.startswith(__package__ + "/"))  # An upgrade is not a change.
         digests = fingerprint(fn, items, digest_files(own_files, originals), function.own_modules)
-        members = digest_files((member for file in files for member in file.members), originals)
+        new_files = set(function.other_files or ()) - named.first_other_files(function.other_files)
+        members = digest_files((member for file in files for member in file.members if member.name not in new_files), originals)
         context = fingerprint(function.settings, (), members, function.own_modules)[0] if function.settings or members else ""
         for call, index in zip(calls, named.open(*digests, ignore_changes, self._group, context)):
             call.index = index
         function.stdout.format = named.text_format(function.stdout.format)
+        if unseen := sorted(new_files - {name for name, _ in originals}):
+            self._progress.note(warning(f"the map {named.name} was started without {listing(unseen)}",
+                                        f"if its calls read such a file, call idlegrid.forget({named.name!r})"))
         if named.lacks_context:
             self._progress.note(warning(f"an earlier release started the map {named.name} without the folders, companion files or "
                                         "settings that its calls get now",

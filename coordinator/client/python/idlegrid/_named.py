@@ -5,6 +5,7 @@ Each file in results/ has the results of one unit. Their names have the start of
 runs an earlier map of this name cannot add to this one. Several processes may share a map.
 Each file in written/ lists files that calls have returned, so that those do not count as changed inputs.
 printed/ is like results/, with the calls' standard output. stdout.json has the text format of that output.
+others.json lists the files that went with the folder at the start, if that was sent.
 """
 
 import contextlib
@@ -78,6 +79,17 @@ class NamedMap:
         if not isinstance(saved, list) or list(map(type, saved)) != [str] * 3:
             raise self._damaged(path)
         return saved[0], saved[1], saved[2]
+
+    def first_other_files(self, current: list[str] | None) -> set[str]:
+        """Return the files that went with the folder when the map started. Call this before open. None means that it is not sent."""
+        path = self.folder / "others.json"
+        if current is not None and not (self.folder / "map.json").exists():
+            self.folder.mkdir(parents=True, exist_ok=True)
+            _write_durably(path, json.dumps(current).encode())
+        saved = self._read_json(path) if path.exists() else current or []
+        if not isinstance(saved, list):
+            raise self._damaged(path)
+        return set(map(str, saved))
 
     def new_job(self, units: list[list[int]]) -> str:
         """Return a name for a job. It is saved before the submission, so that no interruption loses the job."""

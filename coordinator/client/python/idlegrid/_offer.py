@@ -14,14 +14,15 @@ from ._errors import GridError
 from ._files import Attachment, ValueStore, folder_named, is_settled
 from ._notice import notice_of, warning
 from ._progress import Progress, open_keyboard
+from ._scripts import Script
 from ._sent import Destination
 from ._server import Event, Server
 
 # The number of recent answers that are remembered.
 MAX_ANSWERS = 100
 
-# The folders and destinations about which this process has asked. Later files are mostly the outputs of its own calls.
-_asked: set[tuple[str, Destination]] = set()
+# The folders, functions and destinations about which this process has asked. Later files are mostly the outputs of its own calls.
+_asked: set[tuple[Hashable, Destination]] = set()
 
 Stamps = list[tuple[int, int] | None]
 
@@ -29,6 +30,8 @@ Stamps = list[tuple[int, int] | None]
 class OtherFiles(NamedTuple):
     attachments: tuple[Attachment, ...] = ()  # files and folders
     unsent: tuple[str, ...] = ()  # the files that send_folder=True would add
+    private: tuple[str, ...] = ()  # those that seem to contain a password
+    is_sent: bool = False  # The user wants the folder, although it may have no other file.
     is_whole: bool = False  # The calls have all that a trial run could find missing.
 
 
@@ -46,27 +49,29 @@ class Offer:
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
         self._latest: dict[object, Event] = {}  # by the current folder
-        self._per_call: dict[str, set[str]] = {}  # the files in the arguments of all calls so far, by the current folder
+        self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's calls so far
 
-    def select(self, shared: Set[str], per_call: list[Set[str]], folders: Iterable[str], has_own_code: bool) -> OtherFiles:
-        """Return the other files for some calls. per_call has the files of each call, and folders those that all get anyway."""
+    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[Set[str]], folders: Iterable[str]) -> OtherFiles:
+        """Return the other files for some calls of a function. per_call has the files of each call, and folders those that all get anyway."""
         if not self._server.supports("offer"):
             if self._setting:
                 raise GridError("this gridctl does not support send_folder=True\nhint: upgrade it, or name the files in inputs=", "unsupported")
             return OtherFiles()
-        key = (current := os.getcwd(), frozenset(shared), folders := tuple(folders), has_own_code)
+        function = (current := os.getcwd(), name, own_code := frozenset(script.version for script in scripts if script.version))
+        key = (function, frozenset(shared), folders := tuple(folders))
         with self._lock:
-            (passed := self._per_call.setdefault(current, set())).update(*per_call)
+            (passed := self._per_call.setdefault(function, set())).update(*per_call)
             known = self._answers.get(key)
             if known is None or known.stamps is not None and not self._is_current(known):
                 if len(self._answers) >= MAX_ANSWERS:
                     self._answers.clear()
-                known = self._answers[key] = self._update(known, {
-                    "dir": current, "shared": list(shared), "folders": folders, "script": _main_script() if has_own_code else "",
+                known = self._answers[key] = self._update(known, function, {
+                    "dir": current, "shared": list(shared), "folders": folders, "script": _main_script() if own_code else "",
                 }, passed)
             is_whole = known.event.get("whole", False) and all(len(files) == len(passed) for files in per_call)
-        attachments = (*map(folder_named, known.event.get("folders", ())), *self._attach(known.event.get("files", ())))
-        return OtherFiles(attachments, tuple(known.event.get("unsent", ())), is_whole)
+        event = known.event
+        return OtherFiles((*map(folder_named, event.get("folders", ())), *self._attach(event.get("files", ()))),
+                          tuple(event.get("unsent", ())), tuple(event.get("private", ())), self._sends_files(event), is_whole)
 
     def _sends_files(self, event: Event) -> bool:
         return bool(self._setting or event.get("files"))
@@ -75,11 +80,11 @@ class Offer:
         """A folder may change again without a new time stamp. That is worth another search only if its files are sent."""
         return (answer.is_settled or not self._sends_files(answer.event)) and answer.stamps == _stamps(answer.event)
 
-    def _update(self, earlier: _Answer | None, description: dict[str, object], per_call: Set[str]) -> _Answer:
+    def _update(self, earlier: _Answer | None, function: Hashable, description: dict[str, object], per_call: Set[str]) -> _Answer:
         if earlier and not self._sends_files(earlier.event):
             return _Answer(earlier.event | {"whole": False}, None)
         try:
-            event = self._latest[description["dir"]] = self._ask(description | {"per_unit": list(per_call)})
+            event = self._latest[description["dir"]] = self._ask(function, description | {"per_unit": list(per_call)})
         except GridError as error:
             if description["dir"] not in self._latest or error.kind != "invalid":
                 raise
@@ -90,8 +95,8 @@ class Offer:
         stamps = _stamps(event)
         return _Answer(event, stamps, all(stamp is not None and is_settled(*stamp) for stamp in stamps))
 
-    def _ask(self, description: dict[str, object]) -> Event:
-        path, question = self._server.scratch / "offer.json", (os.getcwd(), self._destination)
+    def _ask(self, function: Hashable, description: dict[str, object]) -> Event:
+        path, question = self._server.scratch / "offer.json", (function, self._destination)
         description |= {"own": [_main_script(), *_output_files()], "group": self._destination.group, "send_folder": self._setting}
         path.write_text(json.dumps(description), encoding="ascii")
         event = self._server.ask("offer", path=str(path))

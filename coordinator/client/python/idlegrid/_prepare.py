@@ -90,12 +90,13 @@ class Preparer:
         captured = pickler.captured_by(in_arguments) if passed else set()  # With joblib and Dask, the user's function is an argument.
         in_variables, passed = [file for file in passed if file in captured], [file for file in passed if file not in captured]
         common = [*stored.attachments, *inputs, *modules, *additions, *changed.attachments]
-        others = self._other_files(common, arguments, folders, scripts)
+        others = self._other_files(name, common, arguments, folders, scripts)
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state,
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
-            folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key), has_whole_folder=others.is_whole,
+            folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key),
+            has_whole_folder=others.is_whole, other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -128,14 +129,14 @@ class Preparer:
         given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        self.unsent.add(function, calls, scripts, lacks, others.unsent)
+        self.unsent.add(function, calls, scripts, lacks, others.unsent, others.private)
         return calls
 
-    def _other_files(self, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],
+    def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],
                      scripts: list[Script]) -> OtherFiles:
         names_of = functools.cache(lambda attachments: frozenset(file_names(attachments)))  # Many calls may have the same files.
-        return self._offer.select(set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments],
-                                  (folder.name for folder in folders), any(script.version for script in scripts))
+        return self._offer.select(name, scripts, set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments],
+                                  (folder.name for folder in folders))
 
     def _is_empty_folder(self, name: str, among: tuple[Attachment, ...]) -> bool:
         return any(folder.name == name for folder in among) and not self._listings.entries(os.path.abspath(name))

@@ -31,6 +31,7 @@ class _Work:
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
     trials: dict[frozenset[int], Trials] = field(default_factory=dict)  # by the versions of the scripts
+    private: list[str] = field(default_factory=list)  # see Unsent.add
     # Only the scheduler's thread uses the fields below.
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
@@ -55,12 +56,12 @@ class Unsent:
         self._reported: set[str] = set()  # names and causes
 
     def add(self, function: Function, calls: list[Call], scripts: Collection[Script], lacks: Iterable[Lack],
-            offered: Collection[str]) -> None:
-        """offered has the files that send_folder=True would add."""
+            offered: Collection[str], private: Collection[str]) -> None:
+        """offered has the files that send_folder=True would add, and private those that seem to contain a password."""
         own = {attachment for call in calls for attachment in call.arguments.attachments}
         with self._lock:
             work = self._work.setdefault(key := (function.folder, function.name), _Work())
-            before, self._offered = work.size(), offered
+            before, self._offered, work.private = work.size(), offered, list(private)
             work.shared.update(file_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(file_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
@@ -119,7 +120,8 @@ class Unsent:
             return
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
-            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
+            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned,
+                    "private": work.private}
             answer = self._ask("review", unit)
         except (OSError, GridError) as error:
             self._notify(warning(f"cannot check which files the calls lacked: {error}"))
@@ -151,6 +153,7 @@ class Unsent:
         return {
             "dir": str(key[0]), "shared": list(work.shared), "per_unit": list(work.per_call), "variables": [*self._variables, "TZ"],
             "scripts": [{"name": script.name, "text": script.text} for script in sorted(work.scripts)], "set": list(os.environ),
+            "private": work.private,
         }
 
     def _ask(self, request: str, description: Mapping[str, object]) -> Event:

@@ -31,7 +31,7 @@ class SendFolder(GridTest):
             self.assertEqual(grid.submit(eval, "sorted(__import__('glob').glob('**', recursive=True, include_hidden=True))[:5]").result(),
                              [os.path.normpath(name) for name in ("a", "a/b", "a/b/c", "conf", "conf/rate")])
             self.assertEqual(grid.submit(eval, "[__import__('os').path.exists(name) for name in ('db.ini', '.env')]").result(), [False, False])
-        self.assertIn("not sent with the folder: db.ini (may be private)", self.stderr.getvalue())
+        self.assertIn("not sent with the folder: db.ini (seems to contain a password)", self.stderr.getvalue())
 
     def test_each_round_gets_the_folder_as_it_is(self):
         with self.executor(send_folder=True) as grid:
@@ -53,7 +53,28 @@ class SendFolder(GridTest):
         with self.executor(send_folder=True) as grid:
             seen = grid.map(self.cell("def f(path): return len(list(path.parent.iterdir()))")["f"], paths, name="alone")
             self.assertEqual(list(seen), [1, 1])
-        self.assertFalse(any(job.unobserved for job in self.grid.jobs))
+            self.assertFalse(any(job.unobserved for job in self.grid.jobs))
+            self.assertEqual(grid.submit(self.read, "data", "1.csv").result(), "")  # Another function gets them.
+
+    def test_a_named_map_ignores_only_the_files_that_are_new(self):
+        def run(name, **options):
+            with self.executor(**options) as grid:
+                return list(grid.map(self.read, ["conf"], ["rate"], name=name))
+
+        self.assertEqual((run("with", send_folder=True), run("without")), (["1.2"], ["default"]))
+        self.write("summary.csv", "")
+        self.assertEqual(run("with", send_folder=True), ["1.2"])
+        self.assertIn("the map with was started without summary.csv", self.stderr.getvalue())
+        self.assertRaisesRegex(idlegrid.GridError, "have changed", run, "without", send_folder=True)
+        self.write("conf/rate", "2")
+        self.assertRaisesRegex(idlegrid.GridError, "have changed", run, "with", send_folder=True)
+
+    def test_no_hint_covers_a_file_with_a_password(self):
+        self.write("conf/db.json", '{"password": "hunter2"}')
+        self.grid.observation = '{"listed": [{"folder": "conf", "seen": {"": 1}}]}'
+        with self.executor(send_folder=True) as grid:
+            grid.submit(abs, 1).result()
+        self.assertRegex(self.stderr.getvalue(), "a call listed conf/.*: a PC can report any name")
 
     @unittest.skipUnless(sys.platform == "linux", "other systems ignore the case of names")
     def test_trial_runs_only_while_something_stays_at_home(self):

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 
@@ -49,28 +50,29 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 		IsOutput: func(name string) bool { return matchesAnyEntry(job.Job.Outputs, name) },
 	}
 	for source := range job.Sources(nil) {
-		if source.Kind != manifest.SourceValues { // The units get its rows, but not the file.
+		if source.Kind == manifest.SourceValues {
+			j.ValueFiles = append(j.ValueFiles, source.Path)
+		} else {
 			j.Sent = append(j.Sent, source.Path)
 		}
+	}
+	if d.line != nil {
+		j.ValueFiles = slices.AppendSeq(j.ValueFiles, maps.Keys(d.line.ValueFiles))
 	}
 	d.others, err = offer.Choose(ctx, j, options)
 	return d.others.Files, d.others.Folders, err
 }
 
-// ownCodeOf returns the value for offer.Job.Script: the scripts and programs of the job's folder that it runs, or else a checksum of the code
-// in its command.
+// ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else a checksum of the
+// code in its command. A script that starts to call another keeps its answer.
 func ownCodeOf(job *manifest.Spec) string {
 	list := job.Followed()
-	var files []string
 	for _, c := range list.Calls {
 		if c.Script != "" {
-			files = append(files, c.Script)
+			return c.Script
 		} else if c.Module != "" && len(job.Scripts) > 0 {
-			files = append(files, "-m "+c.Module)
+			return "-m " + c.Module
 		}
-	}
-	if len(files) > 0 {
-		return fmt.Sprintf("%q", slices.Compact(slices.Sorted(slices.Values(files))))
 	}
 	if len(list.Functions) > 0 || slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" }) {
 		return jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()
@@ -106,6 +108,8 @@ func (d *Draft) exclusionOf(name string, job *manifest.Manifest, tableSource str
 		return "the units must write it"
 	case matchesAnyEntry(job.RestartFiles, name):
 		return "every unit would resume from it"
+	case job.Combine != nil && matchesAnyEntry([]string{"units.json", "units"}, name):
+		return "the combine step needs that name"
 	case d.line != nil && d.line.excludes(name):
 		return "the command excludes it"
 	}

@@ -55,13 +55,27 @@ func TestOtherFilesOfAJob(t *testing.T) {
 	const all = "a.ini data/1.dbf data/1.shp data/2.shp out.png run.sh state units.txt"
 	for keys, want := range map[string]string{
 		"units: 1":                   all,
-		"units: {lines: units.txt}":  all,
+		"units: {lines: units.txt}":  strings.TrimSuffix(all, " units.txt"),
 		"units: {files: data/*.shp}": "a.ini out.png run.sh state units.txt",
 		"units: 1\nrequired_outputs: '*.png'\nrestart_files: state": "a.ini data/1.dbf data/1.shp data/2.shp run.sh units.txt",
 	} {
 		if got := strings.Join(checked(t, "command: sh run.sh\nsend_folder: true\n"+keys).Spec.Inputs, " "); got != want {
 			t.Errorf("%q: all units get %s", keys, got)
 		}
+	}
+}
+
+func TestTheCombineStepKeepsItsNames(t *testing.T) {
+	inFolderWith(t, map[string]string{"run.sh": "true", "units.json": "", "units/a": "", "units.txt": ""})
+	if got := checked(t, "command: sh run.sh\nsend_folder: true\nunits: 1\ncombine: sh run.sh").Spec.Inputs; !slices.Equal(got, []string{"run.sh", "units.txt"}) {
+		t.Errorf("all units get %q", got)
+	}
+}
+
+func TestAScriptKeepsItsAnswerWhenItCallsAnother(t *testing.T) {
+	inFolderWith(t, map[string]string{"run.sh": ". ./lib.sh; python a.py", "lib.sh": "", "a.py": ""})
+	if got := ownCodeOf(checked(t, "command: sh run.sh\nunits: 1").Spec); got != "run.sh" {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 const (
 	// longestAnswer is the length of "yes" and its line ending. Longer text that waits in the terminal is taken for the next command.
 	longestAnswer = 5
+	// maxLateness is the delay of a timeout that shows that the process was stopped. The user then gets the question again.
+	maxLateness = 2 * time.Second
 	// pollInterval is how often a wait for a key checks whether it should end.
 	pollInterval = 100 * time.Millisecond
 )
@@ -75,14 +77,18 @@ func (k *Keyboard) Ask(ctx context.Context, screen io.Writer, question string, t
 	if err := discardInput(k.file); err != nil {
 		return "", fmt.Errorf("discard the terminal's input: %w", err)
 	}
+	deadline := time.Now().Add(timeout)
 	if _, err := io.WriteString(screen, question); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrNoAnswer)
+	waiting, cancel := context.WithDeadlineCause(ctx, deadline, ErrNoAnswer)
 	defer cancel()
-	line, err := readLine(ctx, k.file, screen)
+	line, err := readLine(waiting, k.file, screen)
 	if err == nil {
 		return line, nil
+	}
+	if errors.Is(err, ErrNoAnswer) && time.Since(deadline) > maxLateness && isForeground(k.file) {
+		return k.Ask(ctx, screen, "\n"+question, timeout)
 	}
 	if isForeground(k.file) { // Otherwise the input is the shell's.
 		err = errors.Join(err, discardInput(k.file))

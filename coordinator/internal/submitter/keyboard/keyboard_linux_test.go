@@ -12,8 +12,22 @@ import (
 	"idlegrid/coordinator/internal/terminaltest"
 )
 
-// timeoutVariable makes the test program ask one question with that timeout.
-const timeoutVariable = "KEYBOARD_TEST_TIMEOUT"
+const (
+	// timeoutVariable makes the test program ask one question with that timeout.
+	timeoutVariable = "KEYBOARD_TEST_TIMEOUT"
+	// stallVariable makes it pause once at the question, as after Ctrl-Z.
+	stallVariable = "KEYBOARD_TEST_STALL"
+)
+
+type screen struct{ stalls bool }
+
+func (s *screen) Write(p []byte) (int, error) {
+	if s.stalls {
+		time.Sleep(maxLateness + pollInterval)
+	}
+	s.stalls = false
+	return os.Stderr.Write(p)
+}
 
 func TestMain(m *testing.M) {
 	timeout, err := time.ParseDuration(os.Getenv(timeoutVariable))
@@ -27,7 +41,7 @@ func TestMain(m *testing.M) {
 	case !k.IsFree():
 		fmt.Println("not free")
 	default:
-		line, err := k.Ask(context.Background(), os.Stderr, "well? ", timeout)
+		line, err := k.Ask(context.Background(), &screen{os.Getenv(stallVariable) != ""}, "well? ", timeout)
 		fmt.Printf("got %q, %v\n", line, err)
 	}
 }
@@ -39,16 +53,17 @@ func TestAsk(t *testing.T) {
 		replies replies
 		want    string
 	}{
-		"an answer":               {"ask 1m", replies{{After: "well? ", Text: "y\n"}}, `got "y", <nil>`},
-		"the end of input":        {"ask 1m", replies{{After: "well? ", Text: "\x04"}}, `got "", <nil>`},
-		"an early answer":         {"read x; ask 1m", replies{{Text: "\nyes\n"}, {After: "well? ", Text: "n\n"}}, `got "n", <nil>`},
-		"half an early answer":    {"read x; ask 1m", replies{{Text: "\ny"}, {After: "well? ", Text: "\n"}}, `got "", <nil>`},
-		"the next command":        {`read x; ask 1m; read x; echo "then $x"`, replies{{Text: "\nmake all\n"}}, "not free\nthen make all"},
-		"no answer":               {`ask 1ms; read x; echo "then $x"`, replies{{After: "no answer", Text: "late\n"}}, "then late"},
-		"data on standard input":  {"yes | ask 1m", replies{{After: "well? ", Text: "n\n"}}, `got "n", <nil>`},
-		"the null device":         {"ask 1m </dev/null", nil, "no keyboard"},
-		"in the background":       {"set -m; ask 1m & wait", nil, "not free"},
-		"in a session of its own": {`setsid -w env ` + timeoutVariable + `=1m "$0"`, nil, "not free"},
+		"an answer":                {"ask 1m", replies{{After: "well? ", Text: "y\n"}}, `got "y", <nil>`},
+		"the end of input":         {"ask 1m", replies{{After: "well? ", Text: "\x04"}}, `got "", <nil>`},
+		"an early answer":          {"read x; ask 1m", replies{{Text: "\nyes\n"}, {After: "well? ", Text: "n\n"}}, `got "n", <nil>`},
+		"half an early answer":     {"read x; ask 1m", replies{{Text: "\ny"}, {After: "well? ", Text: "\n"}}, `got "", <nil>`},
+		"the next command":         {`read x; ask 1m; read x; echo "then $x"`, replies{{Text: "\nmake all\n"}}, "not free\nthen make all"},
+		"no answer":                {`ask 1ms; read x; echo "then $x"`, replies{{After: "no answer", Text: "late\n"}}, "then late"},
+		"stopped past the timeout": {stallVariable + "=1 ask 1ms", nil, "well? \nwell? "},
+		"data on standard input":   {"yes | ask 1m", replies{{After: "well? ", Text: "n\n"}}, `got "n", <nil>`},
+		"the null device":          {"ask 1m </dev/null", nil, "no keyboard"},
+		"in the background":        {"set -m; ask 1m & wait", nil, "not free"},
+		"in a session of its own":  {`setsid -w env ` + timeoutVariable + `=1m "$0"`, nil, "not free"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			script := `ask() { ` + timeoutVariable + `=$1 "$0"; }; ` + c.script

@@ -1,7 +1,6 @@
 package offer
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,10 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
-
-	"github.com/gofrs/flock"
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
@@ -23,12 +19,10 @@ import (
 
 const (
 	answersFolder = "folder-answers"
-	lockFile      = "lock"
-	lockRetry     = 50 * time.Millisecond
-	// unattendedFile has the process group that has last left a question unanswered. It counts for unattendedFor, because the system
-	// reuses such numbers.
+	// unattendedFile has the shellJob that has last left a question unanswered.
 	unattendedFile = "unattended"
-	unattendedFor  = 24 * time.Hour
+	// maxShellJobAge allows for the reuse of process group numbers.
+	maxShellJobAge = 24 * time.Hour
 )
 
 // Answers holds a login's answers, in one JSON file for each folder. The zero value has none, and prevents all questions.
@@ -84,19 +78,25 @@ type scope struct {
 type approval struct {
 	scope
 	Paths []string `json:"paths"` // of files and folders
+	Given shellJob `json:"given"`
+}
+
+// approvalFor returns the zero value if there is none.
+func (r folderRecord) approvalFor(s scope) approval {
+	if i := slices.IndexFunc(r.Approvals, func(a approval) bool { return a.scope == s }); i >= 0 {
+		return r.Approvals[i]
+	}
+	return approval{}
 }
 
 // pathsFor returns a sorted copy of the approved paths.
 func (r folderRecord) pathsFor(s scope) []string {
-	if i := slices.IndexFunc(r.Approvals, func(a approval) bool { return a.scope == s }); i >= 0 {
-		return slices.Sorted(slices.Values(r.Approvals[i].Paths))
-	}
-	return nil
+	return slices.Sorted(slices.Values(r.approvalFor(s).Paths))
 }
 
 func (r *folderRecord) approve(s scope, paths []string) {
 	slices.Sort(paths)
-	r.Approvals = append(slices.DeleteFunc(r.Approvals, func(a approval) bool { return a.scope == s }), approval{s, slices.Compact(paths)})
+	r.Approvals = append(slices.DeleteFunc(r.Approvals, func(a approval) bool { return a.scope == s }), approval{s, slices.Compact(paths), currentShellJob()})
 }
 
 func recordName(folder string) string {
@@ -142,30 +142,30 @@ func (a Answers) write(name string, data []byte) error {
 	return errors.Join(durable.WriteFile(dir, name, data, 0o600), dir.Close())
 }
 
-// lock waits until no other process is asking a question. Records may be written only with the lock.
-func (a Answers) lock(ctx context.Context) (unlock func() error, _ error) {
-	if err := durable.PrivateFolder(a.dir); err != nil {
-		return nil, err
-	}
-	l := flock.New(filepath.Join(a.dir, lockFile))
-	if _, err := l.TryLockContext(ctx, lockRetry); err != nil {
-		return nil, err
-	}
-	return l.Close, nil
-}
-
-// markUnattended prevents further questions of this process group, so that a script which visits many folders waits only once.
+// markUnattended prevents further questions in this shell job, so that a script which visits many folders waits only once.
 func (a Answers) markUnattended() error {
-	if keyboard.ProcessGroup() == 0 {
-		return nil
+	text, err := json.Marshal(currentShellJob())
+	if err != nil {
+		return err
 	}
-	return a.write(unattendedFile, []byte(strconv.Itoa(keyboard.ProcessGroup())))
+	return a.write(unattendedFile, text)
 }
 
 // isUnattended is false if the mark cannot be read. That costs only another question.
 func (a Answers) isUnattended() bool {
-	name := filepath.Join(a.dir, unattendedFile)
-	info, statErr := os.Stat(name)
-	group, err := os.ReadFile(name)
-	return statErr == nil && err == nil && string(group) == strconv.Itoa(keyboard.ProcessGroup()) && time.Since(info.ModTime()) < unattendedFor
+	var marked shellJob
+	text, err := os.ReadFile(filepath.Join(a.dir, unattendedFile))
+	return err == nil && json.Unmarshal(text, &marked) == nil && marked.isCurrent()
+}
+
+// shellJob identifies one command of the user's shell with all its children, such as a run of make.
+type shellJob struct {
+	ProcessGroup int       `json:"process_group"`
+	Time         time.Time `json:"time"`
+}
+
+func currentShellJob() shellJob { return shellJob{keyboard.ProcessGroup(), time.Now()} }
+
+func (j shellJob) isCurrent() bool {
+	return j.ProcessGroup != 0 && j.ProcessGroup == keyboard.ProcessGroup() && time.Since(j.Time) < maxShellJobAge
 }

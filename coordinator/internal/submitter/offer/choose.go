@@ -16,6 +16,8 @@ import (
 type Job struct {
 	Dir  string
 	Sent []string // the files that all or some units get
+	// ValueFiles are those whose rows are the units' values. A further row must not make all units of a job with reuse run again.
+	ValueFiles []string
 	// Own describes the command's own files: its job.yaml, table, logs and results folder.
 	Own []fs.FileInfo
 	// Exclude returns a phrase for a file that this job must not get, or "". It is optional.
@@ -46,6 +48,8 @@ type Choice struct {
 	Files, Folders []string // that go with the job
 	// Unsent has the files that Options.Send would add.
 	Unsent []string
+	// Private has the files that stay because they seem to contain a password. Unless some files are sent, it may be incomplete.
+	Private []string
 	// Listed has the folders on whose entries the choice depends. It is empty if there is no offer.
 	Listed []string
 	// NeedsAnswer is set if a user on a terminal would probably be asked.
@@ -105,9 +109,16 @@ func (c *chooser) chooseAll() (survey, error) {
 func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
 	record, err := c.loadAnswers(ctx)
 	approved := record.pathsFor(c.scope())
-	if err != nil || len(approved) == 0 {
+	if err != nil {
 		return survey{}, err
 	}
+	if len(approved) == 0 {
+		if len(record.Approvals) > 0 && !c.hasAsked && len(c.all.files) > 0 {
+			c.Notify(notice.Infof("not sent, because your yes in this folder is for another script, grid or group: %s", summarize(c.all.files)))
+		}
+		return survey{}, nil
+	}
+	c.excludeByContent(&c.all)
 	chosen := c.searchAmong(approved)
 	if chosen.refusal != nil {
 		return survey{}, jobs.WithHint(
@@ -158,8 +169,8 @@ func (c *chooser) reportExcluded(excluded []exclusion) {
 		return
 	}
 	n := notice.Infof("not sent with the folder: %s", sent.List(names))
-	if slices.ContainsFunc(excluded, func(e exclusion) bool { return e.reason == tooLarge }) {
-		n.Kind, n.Hint = notice.Warning, "if the job needs such a file, name it with "+c.Wording.Inputs
+	if slices.ContainsFunc(excluded, func(e exclusion) bool { return e.reason == tooLarge || e.reason == hasPassword }) {
+		n.Kind, n.Hint = notice.Warning, "if the job needs such a file, and the PCs may read it, name it with "+c.Wording.Inputs
 	}
 	c.Notify(n)
 }
@@ -167,6 +178,11 @@ func (c *chooser) reportExcluded(excluded []exclusion) {
 func (c *chooser) describe(chosen survey) Choice {
 	choice := Choice{Files: pathsOf(chosen.files), Folders: chosen.folders, Listed: c.all.listed, NeedsAnswer: c.needsAnswer}
 	choice.Unsent = pathsOf(c.filesOutside(choice.Files))
+	for _, e := range c.all.excluded {
+		if e.reason == hasPassword {
+			choice.Private = append(choice.Private, e.path)
+		}
+	}
 	staysHome := slices.ContainsFunc(c.all.excluded, func(e exclusion) bool { return e.reason != unneeded })
 	// If the letter case does not matter here, only a trial run finds the names that a Linux PC would miss.
 	choice.hasAllFiles = c.all.refusal == nil && len(choice.Unsent) == 0 && !staysHome && !c.ignoresCase()

@@ -12,11 +12,14 @@
 //
 // These stay at home, and the user is not reminded of them:
 //
-//   - other hidden files and folders, results folders, broken links and special files.
+//   - other hidden files and folders, results folders, broken links and special files;
+//   - the files from which the units get their values.
 //
 // These stay at home, and a message names them:
 //
-//   - files that look private by the rules of package sent. That includes the text of shell scripts, and of other files up to 64 KiB;
+//   - files that look private by the rules of package sent. That includes the first MiB of scripts and notebooks, and the text
+//     of other files up to 64 KiB;
+//   - folders that have a key.pem, as a login does;
 //   - folders that are named cache, end in _cache or -cache, or have a CACHEDIR.TAG;
 //   - *.log, log.txt and nohup.out, because a program such as tee may be writing the command's output there;
 //   - links that lead outside or have an absolute target, and links to folders behind another link. Other links count as their targets;

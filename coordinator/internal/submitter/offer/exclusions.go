@@ -24,9 +24,10 @@ type reason string
 // The first two reasons are never shown; see the package comment.
 const (
 	unneeded reason = "not needed"
-	unlisted reason = "hidden, or no data"
+	unlisted reason = "stays without a message"
 
 	private     reason = "may be private"
+	hasPassword reason = "seems to contain a password"
 	tooLarge    reason = "too large"
 	cache       reason = "a cache"
 	log         reason = "a log"
@@ -38,7 +39,8 @@ const (
 
 const (
 	cacheMarker = "CACHEDIR.TAG"
-	// maxSettingsBytes is the size up to which any file is searched for passwords. Larger ones are data, unless they are shell scripts.
+	loginMarker = "key.pem" // A login also has the commands and answers of other projects.
+	// maxSettingsBytes is the size up to which any file is searched for passwords. Larger ones are data, unless they are scripts or notebooks.
 	maxSettingsBytes = 64 << 10
 )
 
@@ -49,7 +51,8 @@ var unneededNames = strings.Fields("__pycache__ .ipynb_checkpoints .pytest_cache
 func (p *project) reasonByName(name string) reason {
 	base := path.Base(name)
 	switch {
-	case slices.Contains(unneededNames, base), strings.HasPrefix(strings.TrimPrefix(base, ".gridctl-"), manifest.TemporaryResultsPrefix):
+	case slices.Contains(unneededNames, base), strings.HasPrefix(strings.TrimPrefix(base, ".gridctl-"), manifest.TemporaryResultsPrefix),
+		strings.Contains("/"+name+"/", "/node_modules/"), strings.Contains("/"+name+"/", "/renv/"):
 		return unneeded
 	case strings.HasPrefix(name, "."), strings.Contains(name, "/."), winpath.IsHidden(p.fsys, name):
 		return unlisted
@@ -79,7 +82,7 @@ func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 		return unneeded
 	case why != "":
 		return why
-	case !info.Mode().IsRegular():
+	case !info.Mode().IsRegular(), slices.Contains(p.ValueFiles, name):
 		return unlisted
 	case path.Ext(base) == ".log", base == "log.txt", base == "nohup.out":
 		return log
@@ -96,7 +99,7 @@ func (p *project) isOwn(info fs.FileInfo) bool {
 // reasonForFolder applies the rules that need no listing.
 func (p *project) reasonForFolder(dir string) reason {
 	switch why, base := p.reasonByName(dir), path.Base(dir); {
-	case base == "node_modules", base == "renv", why == unlisted && folders.IsEnvironment(p.fsys, dir):
+	case why == unlisted && folders.IsEnvironment(p.fsys, dir):
 		return unneeded
 	case why != "":
 		return why
@@ -110,12 +113,12 @@ func (p *project) reasonForFolder(dir string) reason {
 
 // isMarker reports whether an entry may give its folder a reasonByMarker.
 func isMarker(e fs.DirEntry) bool {
-	return slices.Contains([]string{"job.json", "pyvenv.cfg", "conda-meta", cacheMarker}, e.Name())
+	return slices.Contains([]string{"job.json", "pyvenv.cfg", "conda-meta", cacheMarker, loginMarker}, e.Name())
 }
 
 // reasonByMarker recognises a folder by its entries.
 func (p *project) reasonByMarker(dir string) reason {
-	switch _, err := os.Lstat(p.local(path.Join(dir, cacheMarker))); {
+	switch {
 	case folders.IsEnvironment(p.fsys, dir):
 		return unneeded
 	case folders.HoldsResults(p.fsys, dir):
@@ -123,8 +126,10 @@ func (p *project) reasonByMarker(dir string) reason {
 			return unneeded
 		}
 		return unlisted
-	case err == nil:
+	case p.exists(path.Join(dir, cacheMarker)):
 		return cache
+	case p.exists(path.Join(dir, loginMarker)):
+		return private
 	}
 	return ""
 }
@@ -147,6 +152,7 @@ func (p *project) resolveLink(name string) (fs.FileInfo, reason) {
 	var why reason
 	dir := filepath.ToSlash(target)
 	if !info.IsDir() {
+		p.linkTargets[name] = dir
 		why, dir = p.reasonForFile(dir, info), path.Dir(dir)
 	}
 	for ; why == "" && path.Dir(dir) != dir; dir = path.Dir(dir) {
@@ -180,15 +186,16 @@ func (p *project) reasonByContent(f file) reason {
 		return unreadable
 	}
 	defer r.Close() // It is only read.
-	if f.bytes > maxSettingsBytes && calls.LanguageOfFile(f.path, "") != calls.Shell {
+	name := cmp.Or(p.linkTargets[f.path], f.path)
+	if f.bytes > maxSettingsBytes && !calls.HasScriptExtension(name) && !calls.IsNotebook(name) {
 		return ""
 	}
 	text, err := io.ReadAll(io.LimitReader(r, calls.MaxScript))
 	switch {
 	case err != nil:
 		return unreadable
-	case sent.FileMayHoldCredentials(f.path, text):
-		return private
+	case sent.FileMayHoldCredentials(name, text):
+		return hasPassword
 	}
 	return ""
 }

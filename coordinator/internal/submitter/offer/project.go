@@ -28,6 +28,7 @@ type project struct {
 	sent        map[string][]string // the names of the sent files by their folder with its final slash, both as lookupKey
 	sentFolders map[string]bool     // by lookupKey
 	byContent   map[string]reason   // the files that have been read
+	linkTargets map[string]string   // of the links to files
 }
 
 func openProject(j *Job) (*project, error) {
@@ -37,7 +38,7 @@ func openProject(j *Job) (*project, error) {
 	}
 	p := &project{
 		Job: j, root: root, fsys: os.DirFS(j.Dir), resolved: results.Resolved(j.Dir),
-		sent: map[string][]string{}, byContent: map[string]reason{},
+		sent: map[string][]string{}, byContent: map[string]reason{}, linkTargets: map[string]string{},
 	}
 	for _, name := range j.Sent {
 		dir, base := path.Split(lookupKey(name))
@@ -70,6 +71,11 @@ func (p *project) sentIn(prefix string) map[string]bool {
 
 func (p *project) hasSentFiles(dir string) bool { return p.sentFolders[lookupKey(dir)] }
 func (p *project) local(name string) string     { return filepath.Join(p.Dir, filepath.FromSlash(name)) }
+
+func (p *project) exists(name string) bool {
+	_, err := p.root.Lstat(name)
+	return err == nil
+}
 
 // ignoresCase reports whether the folder finds its entries under another letter case too, as on Windows and macOS.
 func (p *project) ignoresCase() bool {

@@ -65,8 +65,13 @@ func (c *chooser) newFiles(r folderRecord) []file {
 	return files
 }
 
+// isDue is false if the commands of one Makefile or script would each ask about the outputs of the one before.
 func (c *chooser) isDue(r folderRecord) bool {
-	return !r.Declined && len(c.newFiles(r)) > 0 && !c.Answers.isUnattended()
+	if r.Declined || c.Answers.isUnattended() {
+		return false
+	}
+	r.DeclinedOutputs = r.DeclinedOutputs || r.approvalFor(c.scope()).Given.isCurrent()
+	return len(c.newFiles(r)) > 0
 }
 
 // askAndRecord holds the login's lock, so that the concurrent commands of make -j ask one after the other and see each other's answers.
@@ -79,21 +84,21 @@ func (c *chooser) askAndRecord(ctx context.Context, r folderRecord) (_ folderRec
 		return r, context.Cause(ctx)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if latest, err := c.Answers.load(c.resolved); err == nil { // The caller has reported a damaged record.
-		r = latest
-	}
+	r = c.reload(r)
 	if c.excludeByContent(&c.all); !c.isDue(r) || !c.Terminal.IsFree() {
 		return r, nil
 	}
 	others, outputs := c.separateOutputs(c.newFiles(r))
 	agreed, err := c.ask(ctx, others, outputs)
 	var saveErr error
+	if errors.Is(err, keyboard.ErrNoAnswer) {
+		saveErr = c.Answers.markUnattended()
+	} else if err != nil {
+		return r, err
+	}
+	r = c.reload(r) // Other commands ignore the lock while this one is stopped.
 	subject := "in this folder"
 	switch c.hasAsked = true; {
-	case errors.Is(err, keyboard.ErrNoAnswer):
-		r.Declined, saveErr = true, c.Answers.markUnattended()
-	case err != nil:
-		return r, err
 	case agreed:
 		earlier := slices.DeleteFunc(r.pathsFor(c.scope()), func(name string) bool { return !c.exists(name) })
 		paths := slices.Sorted(slices.Values(slices.Concat(earlier, pathsOf(others), pathsOf(outputs))))
@@ -112,19 +117,30 @@ func (c *chooser) askAndRecord(ctx context.Context, r folderRecord) (_ folderRec
 	return r, nil
 }
 
-func (p *project) exists(name string) bool {
-	_, err := p.root.Lstat(name)
-	return err == nil
+// reload keeps a record if the stored one is damaged, which loadAnswers has reported.
+func (c *chooser) reload(r folderRecord) folderRecord {
+	if latest, err := c.Answers.load(c.resolved); err == nil {
+		return latest
+	}
+	return r
 }
 
-// ask offers some files until the user's answer is not list.
+// ask offers some files until the answer is yes or no. A typing error must not become a remembered no.
 func (c *chooser) ask(ctx context.Context, others, outputs []file) (agreed bool, _ error) {
 	readers := sent.Job{Group: c.Group}.Readers()
 	question := fmt.Sprintf("Send them too, so that your script finds them? %s can read them. [y/N/list] ", strings.ToUpper(readers[:1])+readers[1:])
-	for text := c.overview(others, outputs); ; text = c.fullList(others, outputs) {
+	for text := c.overview(others, outputs); ; {
 		answer, err := c.Terminal.Ask(ctx, text+question)
-		if answer = strings.ToLower(strings.TrimSpace(answer)); err != nil || answer != "l" && answer != "list" {
-			return err == nil && (answer == "y" || answer == "yes"), err
+		if err != nil {
+			return false, err
+		}
+		switch text = ""; strings.ToLower(strings.TrimSpace(answer)) {
+		case "y", "yes":
+			return true, nil
+		case "", "n", "no":
+			return false, nil
+		case "l", "list":
+			text = c.fullList(others, outputs)
 		}
 	}
 }

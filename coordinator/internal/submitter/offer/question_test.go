@@ -66,22 +66,33 @@ func (d *desk) expect(user *person, questions int, files ...string) Choice {
 	return got
 }
 
+// startNewShellJob makes the folder's first approval look like that of an earlier command.
+func (d *desk) startNewShellJob() {
+	d.Helper()
+	r, err := d.options.Answers.load(results.Resolved("."))
+	r.Approvals[0].Given.ProcessGroup++
+	if err := errors.Join(err, d.options.Answers.save(r)); err != nil {
+		d.Fatal(err)
+	}
+}
+
 func says(answers ...string) *person { return &person{answers: answers} }
 
 func TestTheQuestion(t *testing.T) {
-	d, user := newDesk(t), says("list", " Yes")
+	d, user := newDesk(t), says("list", "yy", " Yes")
 	put(t, ".", map[string]string{"out/1.txt": "", "out/2.txt": "", "token.json": "", ".env": ""})
 	if err := results.UserWritten().RecordOutputs("out", []string{"1.txt", "2.txt"}); err != nil {
 		t.Fatal(err)
 	}
 	d.job.Group = "hr"
-	d.expect(user, 2, "a.ini", "lib/b.py", "out/1.txt", "out/2.txt")
+	d.expect(user, 3, "a.ini", "lib/b.py", "out/1.txt", "out/2.txt")
 	const question = "Send them too, so that your script finds them? The machines of group hr can read them. [y/N/list] "
 	want := []string{
 		"4 more files here (3 bytes) are not sent: a.ini, lib/b.py\n  outputs of earlier runs: out/\n" +
 			"  left out even after a yes: token.json (may be private)\n" + question,
 		"Left out even after a yes:\n  token.json (may be private)\nOutputs of earlier runs, which a yes sends:\n  out/1.txt (0 bytes)\n" +
 			"  out/2.txt (0 bytes)\nFiles that a yes sends:\n  a.ini (3 bytes)\n  lib/b.py (0 bytes)\n" + question,
+		question,
 	}
 	if !slices.Equal(user.screen, want) || d.messages != "" {
 		t.Errorf("the screen has %q, and the messages are %q", user.screen, d.messages)
@@ -95,8 +106,8 @@ func TestAYesCoversOnlyItsFilesScriptGridAndGroup(t *testing.T) {
 	for _, field := range []*string{&d.job.Script, &d.job.Group, &d.options.Answers.grid} {
 		before := *field
 		*field = "other"
-		if !d.expect(nil, 0).NeedsAnswer {
-			t.Error("no question is due")
+		if !d.expect(nil, 0).NeedsAnswer || !strings.Contains(d.messages, "is for another script, grid or group: a.ini") {
+			t.Errorf("no question is due, or the messages are %q", d.messages)
 		}
 		*field = before
 	}
@@ -122,7 +133,7 @@ func TestAYesSurvivesChangesOfTheFolder(t *testing.T) {
 	putSized(t, ".", "out/%d", 1100, 0)
 	d.expect(says(), 0, "a.ini", "lib/b.py")
 	put(t, ".", map[string]string{"a.ini": "password = hunter2"})
-	if d.expect(nil, 0, "lib/b.py"); !strings.Contains(d.messages, "a.ini (may be private)") {
+	if d.expect(nil, 0, "lib/b.py"); !strings.Contains(d.messages, "a.ini (seems to contain a password)") {
 		t.Errorf("the messages are %q", d.messages)
 	}
 	d.options.Send = new(false)
@@ -130,7 +141,7 @@ func TestAYesSurvivesChangesOfTheFolder(t *testing.T) {
 }
 
 func TestANoHoldsForTheFolderUntilItIsForgotten(t *testing.T) {
-	for _, user := range []*person{says(""), says("n"), says("yep"), says()} {
+	for _, user := range []*person{says(""), says("n"), says("No"), says()} {
 		d := newDesk(t)
 		if d.expect(user, 1); !strings.Contains(d.messages, "gridctl forget-answers") {
 			t.Errorf("the messages are %q", d.messages)
@@ -151,6 +162,10 @@ func TestANoToOutputsDoesNotHideLaterFiles(t *testing.T) {
 	d.expect(says("y"), 1, "a.ini", "lib/b.py")
 	d.job.IsOutput = func(name string) bool { return strings.HasPrefix(name, "out/") }
 	put(t, ".", map[string]string{"out/1": ""})
+	if keyboard.ProcessGroup() != 0 { // A later command of the same Makefile does not ask.
+		d.expect(says(), 0, "a.ini", "lib/b.py")
+		d.startNewShellJob()
+	}
 	d.expect(says("n"), 1, "a.ini", "lib/b.py")
 	put(t, ".", map[string]string{"out/2": ""})
 	if d.expect(says(), 0, "a.ini", "lib/b.py"); d.messages != "" {

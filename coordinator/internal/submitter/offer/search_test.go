@@ -71,7 +71,10 @@ func TestExclusions(t *testing.T) {
 		"a link to hidden":      {map[string]string{".ssh/id": "", "a.txt": "->.ssh/id", "b": "->.ssh"}, silent},
 		"a link into a venv":    {map[string]string{"venv/pyvenv.cfg": "", "venv/lib/a.py": "", "a.py": "->venv/lib/a.py"}, silent},
 		"private by name":       {map[string]string{"token.json": "", "secrets/a.csv": "", "lib/db.pem": ""}, named},
-		"private by text":       {map[string]string{"db.yaml": "password: hunter2", "lib/db.sh": "PGPASSWORD=x", "l.txt": "->db.yaml"}, named},
+		"private by text":       {map[string]string{"db.yaml": "password: hunter2", "lib/db.sh": "PGPASSWORD=x", "l.py": "->db.yaml"}, named},
+		"a login":               {map[string]string{"grid/key.pem": "", "grid/grid.json": ""}, named},
+		"a large notebook":      {map[string]string{"n.ipynb": strings.Repeat("x\n", maxSettingsBytes) + `password = \"hunter2\"`}, named},
+		"the units' values":     {map[string]string{"values.csv": ""}, silent},
 		"a link to private":     {map[string]string{"private/a.csv": "", "a.csv": "->private/a.csv", "data": "->private"}, named},
 		"a link that leaves":    {map[string]string{"../a": "", "a": "->../a", "up": "->.."}, named},
 		"caches":                {map[string]string{"cache/a": "", "fit_cache/b": "", "target/CACHEDIR.TAG": "", "target/c": ""}, named},
@@ -85,7 +88,7 @@ func TestExclusions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.files["run.py"], c.files["lib/a.dat"] = "", ""
-			j := Job{Dir: put(t, filepath.Join(t.TempDir(), "job"), c.files), Sent: []string{"run.py"}}
+			j := Job{Dir: put(t, filepath.Join(t.TempDir(), "job"), c.files), Sent: []string{"run.py"}, ValueFiles: []string{"values.csv"}}
 			j.Exclude = func(name string) string { return map[string]string{"skip.me": "skipped"}[name] }
 			for _, own := range []string{"own.csv", "own"} {
 				if info, err := os.Stat(filepath.Join(j.Dir, own)); err == nil {
@@ -107,8 +110,9 @@ func TestEveryOtherFileAndFolderIsOffered(t *testing.T) {
 	dir := put(t, t.TempDir(), map[string]string{
 		".gitignore": "*.csv", "rates.csv": "", "a/b/c/d/": "", "data/own.txt": "", "data/more.txt": "", "raw/x": "", "now": "->raw",
 		"raw/loop": "->.", "private/named.txt": "", "private/other.txt": "", "cache/named": "", "cache/other": "",
+		"renv/activate.R": "", "renv/library/a": "",
 	})
-	got, _, err := sendAll(t, Job{Dir: dir, Sent: []string{"data/own.txt", "private/named.txt", "cache/named"}})
+	got, _, err := sendAll(t, Job{Dir: dir, Sent: []string{"data/own.txt", "private/named.txt", "cache/named", "renv/activate.R"}})
 	if want := []string{"data/more.txt", "now/x", "rates.csv", "raw/loop/x", "raw/x"}; err != nil || !slices.Equal(got.Files, want) {
 		t.Errorf("sent %q, %v", got.Files, err)
 	}

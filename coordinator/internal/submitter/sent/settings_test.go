@@ -20,6 +20,13 @@ var settingsFiles = map[[2]string]bool{
 	{"fetch", "#!/bin/sh\nexport PGPASSWORD=x"}:                       true,
 	{"run.bat", "set DB_PASSWORD=hunter2"}:                            true,
 	{"urls.csv", "name,url\na,postgres://me:hunter2@db/x"}:            true,
+	{"db.yaml~", "password: hunter2"}:                                 true,
+	{"env.production", "DB_PASSWORD=hunter2"}:                         true,
+	{"app.json", `{"password": "!hunter2"}`}:                          true,
+	{"app.json", `{"password": "$Hunter2"}`}:                          true,
+	{"app.xml", "<db><password>hunter2</password></db>"}:              true,
+	{"app.config", `<add key="DbPassword" value="hunter2"/>`}:         true,
+	{"app.yaml", "maps_key: AIzaSyA1b2C3d4E5f6"}:                      true,
 	{"old.bak", "-----BEGIN RSA PRIVATE KEY-----"}:                    true,
 
 	{"db.yaml", "password: ${DB_PASSWORD}\nsecret: ''\ntoken: null\napi_key:\n"}:                       false,
@@ -27,6 +34,8 @@ var settingsFiles = map[[2]string]bool{
 	{"app.json", `{"password_file": "pw.txt", "primary_key": "id", "pattern": "a*", "author": "Kim"}`}: false,
 	{"fetch.py", `password = getpass()` + "\n" + `token = os.environ["TOKEN"]; self.token = token`}:    false,
 	{"fetch.py", `if token == "end": pass`}:                                                            false,
+	{"model.yaml", "label_key: target\nmax_token: 4096\nn_pass: 1000"}:                                 false,
+	{"app.json", `{"password": "${DB_PASSWORD}", "secret": "<yours>", "n_pass": 1000}`}:                false,
 	{"words.csv", "token,password\nthe,1\n"}:                                                           false,
 	{"image.png", "\x00password: 'x'"}:                                                                 false,
 }

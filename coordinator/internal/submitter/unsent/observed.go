@@ -71,7 +71,7 @@ func (r *Review) unwritableFolders(subject string, names []string) (found []Miss
 // observedFile describes a file, folder or glob. It is private if it covers any visible file that looks so.
 func (r *Review) observedFile(name, reason string) Missing {
 	m, files := Missing{Kind: File, Name: name, Reason: reason}, newProject(&Job{Dir: r.Dir}).files
-	if sent.LooksPrivate(name) {
+	if sent.LooksPrivate(name) || m.IsAmong(r.Private) {
 		m.Kind = Private
 	}
 	for _, pattern := range []string{name, path.Join(escape(name), "**")} {

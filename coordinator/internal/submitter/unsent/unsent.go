@@ -21,6 +21,9 @@ type Job struct {
 	// Ignored lists the files, folders and globs that no unit needs.
 	Ignored []string
 
+	// Private lists files that seem to contain a password. A folder or glob that has one is reported as Private.
+	Private []string
+
 	RunsOnLinux bool // some units may
 	IgnoresCase bool // a direct run does, in the names of files
 }
@@ -51,7 +54,7 @@ const (
 	Spelling  Kind = "spelling"  // a mentioned path that finds its files on Windows, but not on Linux
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
 	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
-	Private   Kind = "private"   // a file that only a PC has named, and that is hidden or named like a credential
+	Private   Kind = "private"   // a file that only a PC has named and that looks private, or a glob that has such a file
 	Block     Kind = "block"     // a block of a split file, which is only standard input
 	Folder    Kind = "folder"    // a folder into which a unit could not write, because the unit lacks it
 )
@@ -116,7 +119,7 @@ func Find(j Job, env Environment) []Missing {
 		f.checkArgument(argument)
 	}
 	f.checkLinks()
-	order := []Kind{Spelling, File, Variable, Outside, Attribute, Locale}
+	order := []Kind{Spelling, File, Private, Variable, Outside, Attribute, Locale}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})
@@ -134,6 +137,9 @@ func (f *finder) add(kind Kind, name, reason string) {
 }
 
 func (f *finder) addMissing(m Missing) {
+	if !slices.Contains(f.job.Private, m.Name) && m.IsAmong(f.job.Private) {
+		m.Kind = Private
+	}
 	if key := string(m.Kind) + " " + m.Name; f.found[key] == (Missing{}) {
 		f.found[key] = m
 	}
