@@ -33,8 +33,12 @@ const (
 	folderRemedy = "or pass --send-folder, which sends the other files of the job's folder"
 )
 
-// maxObserved bounds the warnings about files that observed units lacked.
-const maxObserved = 8
+const (
+	// maxObserved bounds the warnings about files that observed units lacked.
+	maxObserved = 8
+	// maxRemedies bounds the names in a hint. A list of commands may mention thousands.
+	maxRemedies = 100
+)
 
 // noteMissing prints one warning about the files and variables that a job's units will lack, and one note about the files that
 // they may only write.
@@ -179,8 +183,11 @@ func (a *app) isAnyOffered(missing []unsent.Missing) bool {
 // remedyFor returns the change that sends some missing things, or "".
 func (a *app) remedyFor(missing []unsent.Missing) string {
 	var inputs, flags, changes []string
+	more := 0
 	for _, m := range missing {
 		switch {
+		case len(inputs)+len(flags) == maxRemedies:
+			more++
 		case unsendable[m.Kind] != "", slices.ContainsFunc(missing, func(other unsent.Missing) bool { return other.Covers(m) }):
 		case m.IsWholeFolder(): // Such an input would include private files.
 			if !slices.Contains(changes, nameEachFile) {
@@ -199,6 +206,9 @@ func (a *app) remedyFor(missing []unsent.Missing) string {
 	}
 	if len(flags) > 0 {
 		changes = append(changes, "pass "+strings.Join(flags, " "))
+	}
+	if more > 0 {
+		changes = append(changes, fmt.Sprintf("likewise up to %d more", more))
 	}
 	return strings.Join(changes, ", and ")
 }
