@@ -28,10 +28,7 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
-const (
-	nameEachFile = "name each file that they read as an input"
-	folderRemedy = "or pass --send-folder, which sends the other files of the job's folder"
-)
+const nameEachFile = "name each file that they read as an input"
 
 const (
 	// maxObserved bounds the warnings about files that observed units lacked.
@@ -121,10 +118,8 @@ func (a *app) warnOfMissing(warning string, named []unsent.Missing, group string
 	a.advised = append(a.advised, named...)
 	var remedies []string
 	if remedy := a.remedyFor(named); remedy != "" {
-		remedies = append(remedies, fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: group}.Readers()))
-	}
-	if a.isAnyOffered(named) {
-		remedies = append(remedies, folderRemedy)
+		remedy = fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: group}.Readers())
+		remedies = append(remedies, remedy+a.folderRemedy(named))
 	}
 	for _, m := range named {
 		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
@@ -169,15 +164,18 @@ func (a *app) adviceText(advice draft.Advice) string {
 	if remedy := a.remedyFor(others); remedy != "" {
 		text += "; for the other files that the job mentions, " + remedy
 	}
-	if a.isAnyOffered(append(others, unsent.Missing{Kind: unsent.File, Name: advice.Input})) {
-		text += "; " + folderRemedy
-	}
-	return text
+	return text + a.folderRemedy(append(others, unsent.Missing{Kind: unsent.File, Name: advice.Input}))
 }
 
-// isAnyOffered reports whether --send-folder would send any of some missing things.
-func (a *app) isAnyOffered(missing []unsent.Missing) bool {
-	return slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.IsAmong(a.offered) })
+// folderRemedy returns the end of a hint if --send-folder would send any of some missing things, or "".
+func (a *app) folderRemedy(missing []unsent.Missing) string {
+	switch {
+	case !slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.IsAmong(a.offered) }):
+		return ""
+	case slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.Kind == unsent.Variable }):
+		return ", or use --send-folder for the files"
+	}
+	return ", or use --send-folder"
 }
 
 // remedyFor returns the change that sends some missing things, or "".
