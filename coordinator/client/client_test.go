@@ -100,6 +100,18 @@ func writeJob(file, name, argument, cities string) {
 		name, argument, cities), 0o600))
 }
 
+func TestSendFolder(t *testing.T) {
+	dir, messages := t.TempDir(), make(chan string, 100)
+	check(errors.Join(os.WriteFile(filepath.Join(dir, "echo.wasm"), []byte(emptyModule), 0o600), os.WriteFile(filepath.Join(dir, "rate"), nil, 0o600),
+		os.WriteFile(filepath.Join(dir, "job.yaml"), []byte("name: whole\nprogram: echo.wasm\nargs: [a]\nunits: 1\nsend_folder: true\n"), 0o600)))
+	grid := must(client.Open(t.Context(), client.Options{Login: "login", Notify: func(message string) { messages <- message }}))
+	defer func() { check(grid.Close()) }()
+	check(must(grid.Submit(t.Context(), filepath.Join(dir, "job.yaml"))).Cancel(t.Context()))
+	if got := <-messages; !strings.Contains(got, ": echo.wasm, rate;") {
+		t.Errorf("the first message is %q", got)
+	}
+}
+
 func TestRetryKeepsNumberParametersAndSeed(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	writeJob("some.yaml", "some", "${city}", "a, b, big, c")

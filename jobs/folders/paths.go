@@ -13,6 +13,11 @@ func AddWithParents(set map[string]bool, dir string) {
 	}
 }
 
+// AddParents is AddWithParents for the folder of a file.
+func AddParents(set map[string]bool, file string) {
+	AddWithParents(set, file[:max(strings.LastIndexByte(file, '/'), 0)]) // This is faster than path.Dir.
+}
+
 // IsInside reports whether a set has a clean path or one of its parents.
 func IsInside(name string, set map[string]bool) bool {
 	for !set[name] && name != path.Dir(name) {

@@ -109,7 +109,7 @@ func (l *loader) foldersWithInputs() map[string]bool {
 	found := map[string]bool{}
 	for _, names := range []func(func(string) bool){maps.Keys(l.shared), maps.Keys(l.perUnit)} {
 		for name := range names {
-			folders.AddWithParents(found, name[:max(strings.LastIndexByte(name, '/'), 0)]) // This is faster than path.Dir.
+			folders.AddParents(found, name)
 		}
 	}
 	return found

@@ -48,7 +48,7 @@ class Offer:
         self._server, self._progress, self._values, self._setting, self._destination = server, progress, values, setting, destination
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
-        self._latest: dict[object, Event] = {}  # by the current folder
+        self._latest: dict[object, _Answer] = {}  # by the current folder; see _update
         self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's calls so far
 
     def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[Set[str]], folders: Iterable[str]) -> OtherFiles:
@@ -84,12 +84,16 @@ class Offer:
         if earlier and not self._sends_files(earlier.event):
             return _Answer(earlier.event | {"whole": False}, None)
         try:
-            event = self._latest[description["dir"]] = self._ask(function, description | {"per_unit": list(per_call)})
+            event = self._ask(function, description | {"per_unit": list(per_call)})
         except GridError as error:
-            if description["dir"] not in self._latest or error.kind != "invalid":
+            # The calls may have filled the folder. Its earlier files can still go, unless one has changed since gridctl checked it.
+            latest = self._latest.get(description["dir"])
+            if latest is None or error.kind != "invalid" or latest.stamps != _stamps(latest.event):
                 raise
-            self._progress.note(warning(f"later calls get no new files of the folder: {error}"))  # Probably the calls have filled it.
-            return _Answer(self._latest[description["dir"]] | {"whole": False}, None)
+            self._progress.note(warning(f"later calls get no new files of the folder: {error}"))
+            return latest
+        only_files = event | {"whole": False, "listed": []}
+        self._latest[description["dir"]] = _Answer(only_files, _stamps(only_files))
         for notice in map(notice_of, event.get("notices", ())):
             self._progress.note(notice._replace(topic=notice.text.partition(":")[0]))  # Its list of files may keep growing.
         stamps = _stamps(event)

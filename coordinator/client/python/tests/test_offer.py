@@ -91,6 +91,8 @@ class SendFolder(GridTest):
             for n in range(1001):
                 self.write(f"out/{n}", "")
             self.assertEqual(grid.submit(self.read, "conf", "rate").result(), "1.2")
+            self.write("conf/rate", "password=hunter2")
+            self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files", grid.submit, self.read, "conf", "rate")
         self.assertIn("later calls get no new files", self.stderr.getvalue())
         with self.executor(send_folder=True) as grid:
             self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files.*\nhint: remove send_folder=True", grid.submit, abs, 1)

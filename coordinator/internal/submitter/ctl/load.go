@@ -105,7 +105,8 @@ func (a *app) prepare(ctx context.Context, path string, purpose draft.Purpose) (
 			defer user.Close()
 		}
 	}
-	if o.Folder = a.folderOptions(user, path == stdinPath && a.oneLine == nil); a.oneLine != nil {
+	o.Folder = a.folderOptions(user, path == stdinPath && a.oneLine == nil)
+	if a.oneLine != nil {
 		if source.Line = &a.oneLine.Line; a.oneLine.local {
 			o.CountPrograms = countHere
 		}

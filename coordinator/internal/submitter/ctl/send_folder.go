@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -99,10 +100,9 @@ func (a *app) forgetAnswers(folder string, all bool) error {
 	found, subject := true, "all folders"
 	if all {
 		err = offer.ForgetAll(login)
-	} else if found, err = offer.Forget(login, folder); folder == "." {
-		subject = "this folder"
 	} else {
-		subject = folder
+		subject = results.Resolved(folder)
+		found, err = offer.Forget(login, folder)
 	}
 	switch {
 	case err != nil:

@@ -88,8 +88,18 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 			options.Except = []string{path.Clean(o.From)}
 		}
 	}
+	var outputs []string
+	options.OnDelivered = func(name string) {
+		if len(outputs) < results.MaxRecordedOutputs {
+			outputs = append(outputs, name)
+		}
+	}
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
+	// The record only labels files in a later question, so the delivery does not depend on it.
+	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs); err != nil && d.hooks.Notify != nil {
+		d.hooks.Notify(notice.Infof("%v", err))
+	}
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
@@ -108,10 +107,10 @@ func (c *chooser) chooseAll() (survey, error) {
 // chooseByAnswer returns the files to which the user has agreed. They still go if the folder has since outgrown the limits.
 func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
 	record, err := c.loadAnswers(ctx)
-	approved := record.pathsFor(c.scope())
 	if err != nil {
 		return survey{}, err
 	}
+	approved := record.pathsFor(c.scope())
 	if len(approved) == 0 {
 		if len(record.Approvals) > 0 && !c.hasAsked && len(c.all.files) > 0 {
 			c.Notify(notice.Infof("not sent, because your yes in this folder is for another script, grid or group: %s", summarize(c.all.files)))
@@ -149,7 +148,7 @@ func (c *chooser) completeFolders(paths []string) []string {
 func foldersOf(files []string) map[string]bool {
 	found := map[string]bool{}
 	for _, name := range files {
-		folders.AddWithParents(found, name[:max(strings.LastIndexByte(name, '/'), 0)]) // This is faster than path.Dir.
+		folders.AddParents(found, name)
 	}
 	return found
 }

@@ -2,6 +2,14 @@
 //
 // The files are sent if the job asks for them, or if the user has agreed on a terminal. Answers keeps that answer with the login.
 //
+// # Questions
+//
+// There is no question if the user has already typed the shell's next command; see keyboard.Keyboard.IsFree. A no to a question that has
+// only the outputs of earlier runs ends only the questions about outputs.
+//
+// The commands of one Makefile or script share a process group, except on Windows. If one of them leaves a question unanswered, the others
+// ask none in any folder. After a yes, they ask none that has only new outputs of the same script.
+//
 // # Files that are never offered
 //
 // These are not needed, so the folder counts as whole without them:

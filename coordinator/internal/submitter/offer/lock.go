@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -45,8 +46,9 @@ func (a Answers) lock(ctx context.Context) (unlock func() error, _ error) {
 }
 
 func holdWithHeartbeat(l *flock.Flock) (unlock func() error) {
+	var beating sync.WaitGroup
 	released := make(chan struct{})
-	go func() {
+	beating.Go(func() {
 		for {
 			select {
 			case <-released:
@@ -55,9 +57,10 @@ func holdWithHeartbeat(l *flock.Flock) (unlock func() error) {
 				_ = os.Chtimes(l.Path(), now, now) // At worst, another command asks at the same time.
 			}
 		}
-	}()
+	})
 	return func() error {
 		close(released)
+		beating.Wait()
 		return l.Close()
 	}
 }

@@ -21,7 +21,7 @@ type CollectOptions struct {
 	Except []string
 	// Written remembers which files were collected from this results folder into this target.
 	Written Written
-	// Temporary is set if no later Collect uses this results folder. Written then keeps only Deliveries and Outputs.
+	// Temporary is set if no later Collect uses this results folder. Written then remembers only the folders; see Deliveries.
 	Temporary bool
 	// Marks identify the job in the record of the folders that it creates. Two jobs that share a mark count as the same.
 	Marks []string
@@ -37,6 +37,8 @@ type CollectOptions struct {
 	Submitted time.Time
 	// Protection limits Replace.
 	Protection Protection
+	// OnDelivered receives each path that counts for Collected.Files. It is optional.
+	OnDelivered func(path string)
 }
 
 // Withheld is a result file that Collect did not deliver.
@@ -82,9 +84,7 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	if err == nil {
 		err = c.applyEffects()
 	}
-	if err == nil {
-		err = o.Written.RecordOutputs(target.dir, c.outputs())
-	} else {
+	if err != nil {
 		err = fmt.Errorf("collect the results into %s: %w", dir, err)
 	}
 	slices.Sort(c.result.Stale)
@@ -118,7 +118,7 @@ func (c *collection) deliverAll() error {
 		}
 		if reason == "" {
 			if !file.isTrace {
-				c.result.Files++
+				c.countDelivered(file.path)
 			}
 			continue
 		}
@@ -129,6 +129,12 @@ func (c *collection) deliverAll() error {
 		}
 	}
 	return nil
+}
+
+func (c *collection) countDelivered(name string) {
+	if c.result.Files++; c.options.OnDelivered != nil {
+		c.options.OnDelivered(name)
+	}
 }
 
 // deliver writes a file unless the target has it already, or returns the reason to withhold it. others are the other units'

@@ -37,15 +37,3 @@ func (w Written) RecordOutputs(dir string, paths []string) error {
 	}
 	return nil
 }
-
-// outputs returns the first files that Collect has delivered.
-func (c *collection) outputs() (paths []string) {
-	for versions := range c.files.byKey() {
-		if len(paths) == MaxRecordedOutputs {
-			break
-		} else if file := &versions[0]; !file.withheld && !file.isTrace {
-			paths = append(paths, file.path)
-		}
-	}
-	return paths
-}
