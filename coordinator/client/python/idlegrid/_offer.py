@@ -30,7 +30,6 @@ Stamps = list[tuple[int, int] | None]
 class OtherFiles(NamedTuple):
     attachments: tuple[Attachment, ...] = ()  # files and folders
     unsent: tuple[str, ...] = ()  # the files that send_folder=True would add
-    private: tuple[str, ...] = ()  # those that seem to contain a password
     is_sent: bool = False  # The user wants the folder, although it may have no other file.
     is_whole: bool = False  # The calls have all that a trial run could find missing.
 
@@ -49,18 +48,20 @@ class Offer:
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
         self._latest: dict[object, _Answer] = {}  # by the current folder; see _update
-        self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's calls so far
+        self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's single calls so far
 
-    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[Set[str]], folders: Iterable[str]) -> OtherFiles:
+    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[frozenset[str]], folders: Iterable[str]) -> OtherFiles:
         """Return the other files for some calls of a function. per_call has the files of each call, and folders those that all get anyway."""
         if not self._server.supports("offer"):
             if self._setting:
                 raise GridError("this gridctl does not support send_folder=True\nhint: upgrade it, or name the files in inputs=", "unsupported")
             return OtherFiles()
         function = (current := os.getcwd(), name, own_code := frozenset(script.version for script in scripts if script.version))
-        key = (function, frozenset(shared), folders := tuple(folders))
+        is_map = len(per_call) > 1  # Single calls of a function may come from a loop, and then count together.
+        key = (function, frozenset(shared), folders := tuple(folders), frozenset(per_call) if is_map else None)
         with self._lock:
-            (passed := self._per_call.setdefault(function, set())).update(*per_call)
+            passed: set[str] = set() if is_map else self._per_call.setdefault(function, set())
+            passed.update(*per_call)
             known = self._answers.get(key)
             if known is None or known.stamps is not None and not self._is_current(known):
                 if len(self._answers) >= MAX_ANSWERS:
@@ -71,7 +72,7 @@ class Offer:
             is_whole = known.event.get("whole", False) and all(len(files) == len(passed) for files in per_call)
         event = known.event
         return OtherFiles((*map(folder_named, event.get("folders", ())), *self._attach(event.get("files", ()))),
-                          tuple(event.get("unsent", ())), tuple(event.get("private", ())), self._sends_files(event), is_whole)
+                          tuple(event.get("unsent", ())), self._sends_files(event), is_whole)
 
     def _sends_files(self, event: Event) -> bool:
         return bool(self._setting or event.get("files"))
@@ -90,7 +91,7 @@ class Offer:
             latest = self._latest.get(description["dir"])
             if latest is None or error.kind != "invalid" or latest.stamps != _stamps(latest.event):
                 raise
-            self._progress.note(warning(f"later calls get no new files of the folder: {error}"))
+            self._progress.note(warning(f"later calls get only those files of the folder that went with earlier ones: {error}"))
             return latest
         only_files = event | {"whole": False, "listed": []}
         self._latest[description["dir"]] = _Answer(only_files, _stamps(only_files))

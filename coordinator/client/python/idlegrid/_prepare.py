@@ -129,7 +129,7 @@ class Preparer:
         given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        self.unsent.add(function, calls, scripts, lacks, others.unsent, others.private)
+        self.unsent.add(function, calls, scripts, lacks, others.unsent)
         return calls
 
     def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],

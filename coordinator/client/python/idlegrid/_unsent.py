@@ -31,7 +31,6 @@ class _Work:
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
     trials: dict[frozenset[int], Trials] = field(default_factory=dict)  # by the versions of the scripts
-    private: list[str] = field(default_factory=list)  # see Unsent.add
     # Only the scheduler's thread uses the fields below.
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
@@ -56,12 +55,12 @@ class Unsent:
         self._reported: set[str] = set()  # names and causes
 
     def add(self, function: Function, calls: list[Call], scripts: Collection[Script], lacks: Iterable[Lack],
-            offered: Collection[str], private: Collection[str]) -> None:
-        """offered has the files that send_folder=True would add, and private those that seem to contain a password."""
+            offered: Collection[str]) -> None:
+        """offered has the files that send_folder=True would add."""
         own = {attachment for call in calls for attachment in call.arguments.attachments}
         with self._lock:
             work = self._work.setdefault(key := (function.folder, function.name), _Work())
-            before, self._offered, work.private = work.size(), offered, list(private)
+            before, self._offered = work.size(), offered
             work.shared.update(file_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(file_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
@@ -120,8 +119,7 @@ class Unsent:
             return
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
-            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned,
-                    "private": work.private}
+            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
             answer = self._ask("review", unit)
         except (OSError, GridError) as error:
             self._notify(warning(f"cannot check which files the calls lacked: {error}"))
@@ -153,7 +151,6 @@ class Unsent:
         return {
             "dir": str(key[0]), "shared": list(work.shared), "per_unit": list(work.per_call), "variables": [*self._variables, "TZ"],
             "scripts": [{"name": script.name, "text": script.text} for script in sorted(work.scripts)], "set": list(os.environ),
-            "private": work.private,
         }
 
     def _ask(self, request: str, description: Mapping[str, object]) -> Event:
@@ -187,20 +184,20 @@ def _lack_of(missing: dict[str, str]) -> Lack:
         "locale": Lack(name, reason, "a PC without that locale uses C"),
         "folder": Lack(name, reason, "create the folder in the function, with os.makedirs(..., exist_ok=True)"),
         "private": Lack(name, reason, "a PC can report any name, so put a hidden file or a credential into inputs= only if calls do read it"),
-    }.get(missing["kind"], Lack(name, reason, "inputs", name))
+    }.get(missing["kind"], Lack(name, reason, "inputs", "" if "covers_password" in missing else name))
 
 
 def _describe(lack: Lack) -> str:
     return lack.reason if lack.is_observed else f"{lack.name} ({lack.reason})"
 
 
-def _is_whole_folder(lack: Lack) -> bool:
-    """Such an input would include private files."""
+def _is_too_broad(lack: Lack) -> bool:
+    """Such an input would include private files. It has no value if it covers a password."""
     return lack.option == "inputs" and not lack.value.strip("./*")
 
 
 def _is_offered(lack: Lack, offered: Collection[str]) -> bool:
-    return any(_is_whole_folder(lack) or name.startswith(lack.value + "/") or name == lack.value or fnmatch.fnmatchcase(name, lack.value)
+    return any(_is_too_broad(lack) or name.startswith(lack.value + "/") or name == lack.value or fnmatch.fnmatchcase(name, lack.value)
                for name in offered)
 
 
@@ -210,7 +207,7 @@ def _warning_of(lacks: list[Lack], is_public: bool, offered: Collection[str]) ->
         by_option.setdefault(lack.option, []).append(lack)
     lines = ["calls lack the following on the PCs, so their results may differ from a run here:"]
     for option, group in by_option.items():
-        values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value and not _is_whole_folder(lack)))
+        values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value and not _is_too_broad(lack)))
         advice = f"use {option}=[{', '.join(values)}]" if values else "name the files in inputs=" if option == "inputs" else option
         lines.append(f"  {listing([_describe(lack) for lack in group])}: {advice}")
     hints = []

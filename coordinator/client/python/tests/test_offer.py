@@ -56,6 +56,12 @@ class SendFolder(GridTest):
             self.assertFalse(any(job.unobserved for job in self.grid.jobs))
             self.assertEqual(grid.submit(self.read, "data", "1.csv").result(), "")  # Another function gets them.
 
+    def test_a_second_map_gets_the_arguments_of_the_first(self):
+        paths = [self.write(f"data/{n}", "found").relative_to(self.project) for n in range(2)]
+        with self.executor(send_folder=True) as grid:
+            list(grid.map(self.read, paths))
+            self.assertEqual(list(grid.map(self.read, ["data"] * 2, "01")), ["found"] * 2)
+
     def test_a_named_map_ignores_only_the_files_that_are_new(self):
         def run(name, **options):
             with self.executor(**options) as grid:
@@ -74,7 +80,7 @@ class SendFolder(GridTest):
         self.grid.observation = '{"listed": [{"folder": "conf", "seen": {"": 1}}]}'
         with self.executor(send_folder=True) as grid:
             grid.submit(abs, 1).result()
-        self.assertRegex(self.stderr.getvalue(), "a call listed conf/.*: a PC can report any name")
+        self.assertRegex(self.stderr.getvalue(), "a call listed conf/.*: name the files in inputs=")
 
     @unittest.skipUnless(sys.platform == "linux", "other systems ignore the case of names")
     def test_trial_runs_only_while_something_stays_at_home(self):
@@ -93,7 +99,7 @@ class SendFolder(GridTest):
             self.assertEqual(grid.submit(self.read, "conf", "rate").result(), "1.2")
             self.write("conf/rate", "password=hunter2")
             self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files", grid.submit, self.read, "conf", "rate")
-        self.assertIn("later calls get no new files", self.stderr.getvalue())
+        self.assertIn("later calls get only those files", self.stderr.getvalue())
         with self.executor(send_folder=True) as grid:
             self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files.*\nhint: remove send_folder=True", grid.submit, abs, 1)
 

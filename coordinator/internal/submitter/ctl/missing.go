@@ -187,7 +187,7 @@ func (a *app) remedyFor(missing []unsent.Missing) string {
 		case len(inputs)+len(flags) == maxRemedies:
 			more++
 		case unsendable[m.Kind] != "", slices.ContainsFunc(missing, func(other unsent.Missing) bool { return other.Covers(m) }):
-		case m.IsWholeFolder(): // Such an input would include private files.
+		case m.IsTooBroad(): // Such an input would include private files.
 			if !slices.Contains(changes, nameEachFile) {
 				changes = append(changes, nameEachFile)
 			}

@@ -40,8 +40,9 @@ type Entry struct {
 	MayBePrivate bool // for another reason than its name
 	Bytes        int64
 
-	// MayBeOutput is that of unsent.Missing.
-	MayBeOutput string
+	// MayBeOutput and CoversPassword are those of unsent.Missing.
+	MayBeOutput    string
+	CoversPassword bool
 }
 
 // Origin is the user's share in the decision to send an entry. A higher one overrules a lower.
@@ -60,7 +61,7 @@ func (d *Draft) GroupName() string { return d.Spec.Job.Group.NameOrEmpty() }
 // Missing returns the entries that are not sent. The units are certain to lack the first ones, and may only write the others.
 func (d *Draft) Missing() (certain, mayBeOutputs []unsent.Missing) {
 	for _, e := range d.Entries {
-		switch m := (unsent.Missing{Kind: e.Kind, Name: e.Path, Reason: e.Reason, MayBeOutput: e.MayBeOutput}); {
+		switch m := (unsent.Missing{Kind: e.Kind, Name: e.Path, Reason: e.Reason, MayBeOutput: e.MayBeOutput, CoversPassword: e.CoversPassword}); {
 		case e.Sent:
 		case e.MayBeOutput == "":
 			certain = append(certain, m)

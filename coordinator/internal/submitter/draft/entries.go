@@ -38,7 +38,7 @@ func (d *Draft) listEntries(withUnsent bool) error {
 	}
 	missing, err := d.findUnsent()
 	for _, m := range missing {
-		d.Entries = append(d.Entries, Entry{Path: m.Name, Kind: m.Kind, Reason: m.Reason, MayBeOutput: m.MayBeOutput})
+		d.Entries = append(d.Entries, Entry{Path: m.Name, Kind: m.Kind, Reason: m.Reason, MayBeOutput: m.MayBeOutput, CoversPassword: m.CoversPassword})
 	}
 	if err == nil {
 		_, d.Review.Mentioned = d.Missing()

@@ -28,7 +28,7 @@ const (
 // findUnsent returns the files of the job's folder and the variables of this process that the units will lack, and sets Review.
 func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	s, m := d.Spec, &d.Spec.Job
-	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results), Private: d.others.Private}
+	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
 	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
 	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
 		if !strings.ContainsAny(output, "*?[") && output != "." {
@@ -37,7 +37,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	}
 	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
 	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
-	review.Offered, review.Private = d.others.Unsent, j.Private
+	review.Offered = d.others.Unsent
 	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err

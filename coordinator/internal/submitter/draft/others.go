@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 
@@ -46,18 +45,13 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 	}
 	j := offer.Job{
 		Dir: job.Dir, Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
-		Exclude:  func(name string) string { return d.exclusionOf(name, &job.Job, o.Folder.TableSource) },
+		Exclude:  func(name string) string { return d.exclusionOf(name, job, o.Folder.TableSource) },
 		IsOutput: func(name string) bool { return matchesAnyEntry(job.Job.Outputs, name) },
 	}
 	for source := range job.Sources(nil) {
-		if source.Kind == manifest.SourceValues {
-			j.ValueFiles = append(j.ValueFiles, source.Path)
-		} else {
+		if source.Kind != manifest.SourceValues { // The units get its rows, but not the file.
 			j.Sent = append(j.Sent, source.Path)
 		}
-	}
-	if d.line != nil {
-		j.ValueFiles = slices.AppendSeq(j.ValueFiles, maps.Keys(d.line.ValueFiles))
 	}
 	d.others, err = offer.Choose(ctx, j, options)
 	return d.others.Files, d.others.Folders, err
@@ -102,8 +96,10 @@ func Existing(paths ...string) (infos []fs.FileInfo) {
 }
 
 // exclusionOf is offer.Job.Exclude. An old copy of a file that each unit must write would hide a unit that does not write it.
-func (d *Draft) exclusionOf(name string, job *manifest.Manifest, tableSource string) string {
-	switch {
+func (d *Draft) exclusionOf(name string, spec *manifest.Spec, tableSource string) string {
+	switch job := &spec.Job; {
+	case job.Reuses() && (slices.Contains(spec.Described, name) || d.line != nil && d.line.ValueFiles[name] > 0):
+		return "it has the units' values, so each new row would prevent all reuse"
 	case matchesAnyEntry(job.RequiredOutputs, name), tableSource != "" && manifest.EntryMatches(tableSource, name):
 		return "the units must write it"
 	case matchesAnyEntry(job.RestartFiles, name):

@@ -15,8 +15,6 @@ import (
 type Job struct {
 	Dir  string
 	Sent []string // the files that all or some units get
-	// ValueFiles are those whose rows are the units' values. A further row must not make all units of a job with reuse run again.
-	ValueFiles []string
 	// Own describes the command's own files: its job.yaml, table, logs and results folder.
 	Own []fs.FileInfo
 	// Exclude returns a phrase for a file that this job must not get, or "". It is optional.
@@ -47,8 +45,6 @@ type Choice struct {
 	Files, Folders []string // that go with the job
 	// Unsent has the files that Options.Send would add.
 	Unsent []string
-	// Private has the files that stay because they seem to contain a password. Unless some files are sent, it may be incomplete.
-	Private []string
 	// Listed has the folders on whose entries the choice depends. It is empty if there is no offer.
 	Listed []string
 	// NeedsAnswer is set if a user on a terminal would probably be asked.
@@ -177,11 +173,6 @@ func (c *chooser) reportExcluded(excluded []exclusion) {
 func (c *chooser) describe(chosen survey) Choice {
 	choice := Choice{Files: pathsOf(chosen.files), Folders: chosen.folders, Listed: c.all.listed, NeedsAnswer: c.needsAnswer}
 	choice.Unsent = pathsOf(c.filesOutside(choice.Files))
-	for _, e := range c.all.excluded {
-		if e.reason == hasPassword {
-			choice.Private = append(choice.Private, e.path)
-		}
-	}
 	staysHome := slices.ContainsFunc(c.all.excluded, func(e exclusion) bool { return e.reason != unneeded })
 	// If the letter case does not matter here, only a trial run finds the names that a Linux PC would miss.
 	choice.hasAllFiles = c.all.refusal == nil && len(choice.Unsent) == 0 && !staysHome && !c.ignoresCase()

@@ -20,8 +20,7 @@
 //
 // These stay at home, and the user is not reminded of them:
 //
-//   - other hidden files and folders, results folders, broken links and special files;
-//   - the files from which the units get their values.
+//   - other hidden files and folders, results folders, broken links and special files.
 //
 // These stay at home, and a message names them:
 //

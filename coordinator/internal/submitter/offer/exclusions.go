@@ -3,7 +3,6 @@ package offer
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -13,7 +12,6 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/winpath"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
@@ -40,8 +38,6 @@ const (
 const (
 	cacheMarker = "CACHEDIR.TAG"
 	loginMarker = "key.pem" // A login also has the commands and answers of other projects.
-	// maxSettingsBytes is the size up to which any file is searched for passwords. Larger ones are data, unless they are scripts or notebooks.
-	maxSettingsBytes = 64 << 10
 )
 
 // unneededNames are those that tools and file managers create by themselves.
@@ -82,7 +78,7 @@ func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 		return unneeded
 	case why != "":
 		return why
-	case !info.Mode().IsRegular(), slices.Contains(p.ValueFiles, name):
+	case !info.Mode().IsRegular():
 		return unlisted
 	case path.Ext(base) == ".log", base == "log.txt", base == "nohup.out":
 		return log
@@ -186,15 +182,10 @@ func (p *project) reasonByContent(f file) reason {
 		return unreadable
 	}
 	defer r.Close() // It is only read.
-	name := cmp.Or(p.linkTargets[f.path], f.path)
-	if f.bytes > maxSettingsBytes && !calls.HasScriptExtension(name) && !calls.IsNotebook(name) {
-		return ""
-	}
-	text, err := io.ReadAll(io.LimitReader(r, calls.MaxScript))
-	switch {
+	switch found, err := sent.ReadForCredentials(cmp.Or(p.linkTargets[f.path], f.path), r); {
 	case err != nil:
 		return unreadable
-	case sent.FileMayHoldCredentials(name, text):
+	case found:
 		return hasPassword
 	}
 	return ""

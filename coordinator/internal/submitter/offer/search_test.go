@@ -73,8 +73,7 @@ func TestExclusions(t *testing.T) {
 		"private by name":       {map[string]string{"token.json": "", "secrets/a.csv": "", "lib/db.pem": ""}, named},
 		"private by text":       {map[string]string{"db.yaml": "password: hunter2", "lib/db.sh": "PGPASSWORD=x", "l.py": "->db.yaml"}, named},
 		"a login":               {map[string]string{"grid/key.pem": "", "grid/grid.json": ""}, named},
-		"a large notebook":      {map[string]string{"n.ipynb": strings.Repeat("x\n", maxSettingsBytes) + `password = \"hunter2\"`}, named},
-		"the units' values":     {map[string]string{"values.csv": ""}, silent},
+		"a large notebook":      {map[string]string{"n.ipynb": strings.Repeat("x\n", 64<<10) + `password = \"hunter2\"`}, named},
 		"a link to private":     {map[string]string{"private/a.csv": "", "a.csv": "->private/a.csv", "data": "->private"}, named},
 		"a link that leaves":    {map[string]string{"../a": "", "a": "->../a", "up": "->.."}, named},
 		"caches":                {map[string]string{"cache/a": "", "fit_cache/b": "", "target/CACHEDIR.TAG": "", "target/c": ""}, named},
@@ -88,7 +87,7 @@ func TestExclusions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.files["run.py"], c.files["lib/a.dat"] = "", ""
-			j := Job{Dir: put(t, filepath.Join(t.TempDir(), "job"), c.files), Sent: []string{"run.py"}, ValueFiles: []string{"values.csv"}}
+			j := Job{Dir: put(t, filepath.Join(t.TempDir(), "job"), c.files), Sent: []string{"run.py"}}
 			j.Exclude = func(name string) string { return map[string]string{"skip.me": "skipped"}[name] }
 			for _, own := range []string{"own.csv", "own"} {
 				if info, err := os.Stat(filepath.Join(j.Dir, own)); err == nil {

@@ -2,6 +2,8 @@ package sent
 
 import (
 	"bytes"
+	"io"
+	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -22,11 +24,23 @@ var (
 	// xmlSetting matches <name>value</ and key="name" value="value".
 	xmlSetting = regexp.MustCompile(`<([\w-]+)>([^<]+)</|"([\w-]+)"\s+value="([^"]+)`)
 	// placeholder matches the start of a value that comes from elsewhere. keyword matches other values that are no text without quotes.
-	placeholder = regexp.MustCompile(`^(\$?[{(<]|\$[A-Z_]+$|%\w*[%(s])`)
+	placeholder = regexp.MustCompile(`^(\$[{(]|[{<]|\$[A-Z_]+$|%\w*[%(s])`)
 	keyword     = regexp.MustCompile(`(?i)^([$\[!*&=~|>].*|null|none|nil|true|false|yes|no|on|off)$`)
 	// credentialHints are the words without which no line can match.
 	credentialHints = strings.Fields("pass pw secret credential key token auth pat bearer ://")
 )
+
+// ReadForCredentials applies FileMayHoldCredentials to the start of a script or notebook, and to any other file of up to 64 KiB. Larger
+// ones are data.
+func ReadForCredentials(name string, f fs.File) (bool, error) {
+	const maxSettingsBytes = 64 << 10
+	info, err := f.Stat()
+	if err != nil || info.Size() > maxSettingsBytes && !calls.HasScriptExtension(name) && !calls.IsNotebook(name) {
+		return false, err
+	}
+	content, err := io.ReadAll(io.LimitReader(f, calls.MaxScript))
+	return FileMayHoldCredentials(name, content), err
+}
 
 // FileMayHoldCredentials reports whether a text file seems to set a password or key. It has the names of MayHoldCredentials, and also
 // knows the syntax of settings files and of string constants in other languages. A file of an unknown kind, such as an editor's backup,

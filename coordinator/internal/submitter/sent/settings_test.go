@@ -27,6 +27,7 @@ var settingsFiles = map[[2]string]bool{
 	{"app.xml", "<db><password>hunter2</password></db>"}:              true,
 	{"app.config", `<add key="DbPassword" value="hunter2"/>`}:         true,
 	{"app.yaml", "maps_key: AIzaSyA1b2C3d4E5f6"}:                      true,
+	{"db.yaml", `password: "(hunter2"`}:                               true,
 	{"old.bak", "-----BEGIN RSA PRIVATE KEY-----"}:                    true,
 
 	{"db.yaml", "password: ${DB_PASSWORD}\nsecret: ''\ntoken: null\napi_key:\n"}:                       false,

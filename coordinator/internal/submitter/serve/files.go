@@ -65,9 +65,6 @@ type work struct {
 	Variables []string        `json:"variables"`
 	Set       []string        `json:"set"` // the names of the client's variables, which may have changed since it started the server
 
-	// Private is that of the answer to a request offer.
-	Private []string `json:"private"`
-
 	// Values are the strings among the units' arguments, for the request folders.
 	Values []string `json:"values"`
 
@@ -107,7 +104,7 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 	if err != nil {
 		return nil, err
 	}
-	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables), Private: w.Private}
+	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables)}
 	return append([]unsent.Missing{}, unsent.Find(job, withValues(w.Set))...), nil
 }
 
@@ -117,7 +114,7 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	if err != nil {
 		return reviewEvent{}, err
 	}
-	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned, Private: unit.Private}
+	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned}
 	review.Add(unit.Subject, unit.Observation, unit.Written)
 	observed, complete := review.Observed(false)
 	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned, complete == 0}, nil

@@ -44,7 +44,6 @@ func (h *handle) offer(start header) (offerEvent, error) {
 	collect := func(n notice.Notice) { e.Notices = append(e.Notices, noticeParts{n.Kind, n.Text, n.Hint}) }
 	r, choice, err := chooseOtherFiles(h.following, h.Path, offer.Options{Answers: h.server.answers, Notify: collect})
 	e.Files, e.Folders, e.Unsent, e.Listed = choice.Files, choice.Folders, choice.Unsent, choice.Listed
-	e.Private = choice.Private
 	e.Whole, e.NeedsAnswer = choice.IsWhole(slices.Concat(r.Folders, choice.Folders)), choice.NeedsAnswer
 	return e, err
 }

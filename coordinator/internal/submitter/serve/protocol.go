@@ -247,7 +247,6 @@ type offerEvent struct {
 	header
 	Files       []string      `json:"files,omitempty"`
 	Folders     []string      `json:"folders,omitempty"`
-	Private     []string      `json:"private,omitempty"`
 	Unsent      []string      `json:"unsent,omitempty"`
 	Listed      []string      `json:"listed,omitempty"`
 	Whole       bool          `json:"whole"`

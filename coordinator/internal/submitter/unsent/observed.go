@@ -70,12 +70,13 @@ func (r *Review) unwritableFolders(subject string, names []string) (found []Miss
 
 // observedFile describes a file, folder or glob. It is private if it covers any visible file that looks so.
 func (r *Review) observedFile(name, reason string) Missing {
-	m, files := Missing{Kind: File, Name: name, Reason: reason}, newProject(&Job{Dir: r.Dir}).files
-	if sent.LooksPrivate(name) || m.IsAmong(r.Private) {
+	m, p := Missing{Kind: File, Name: name, Reason: reason}, newProject(&Job{Dir: r.Dir})
+	m.CoversPassword = p.coversPassword(name)
+	if sent.LooksPrivate(name) || m.CoversPassword && p.lacksFile(name) {
 		m.Kind = Private
 	}
 	for _, pattern := range []string{name, path.Join(escape(name), "**")} {
-		_ = doublestar.GlobWalk(files, pattern, func(match string, _ fs.DirEntry) error { // An invalid pattern covers no file.
+		_ = doublestar.GlobWalk(p.files, pattern, func(match string, _ fs.DirEntry) error { // An invalid pattern covers no file.
 			if !strings.Contains("/"+match, "/.") && sent.LooksPrivate(match) {
 				m.Kind = Private
 			}

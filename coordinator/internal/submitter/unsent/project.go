@@ -10,10 +10,15 @@ import (
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	"idlegrid/coordinator/internal/submitter/sent"
 )
 
 // maxListings bounds the folders that one search lists, because a job may lie in a very large tree.
 const maxListings = 5000
+
+// maxFilesRead bounds the files that one search examines for passwords.
+const maxFilesRead = 1000
 
 // project answers questions about the job's folder. A file that cannot be read counts as absent: the units cannot miss it.
 type project struct {
@@ -22,6 +27,8 @@ type project struct {
 	sent    map[string]bool // files, and whether every unit gets them
 	folders map[string]bool // those with a sent file at any depth
 	checked map[mention]bool
+
+	filesRead int
 }
 
 func newProject(j *Job) *project {
@@ -136,6 +143,27 @@ func (p *project) lacksMatch(pattern string) (lacks, hasInputs bool) {
 		return nil
 	}, doublestar.WithFilesOnly(), doublestar.WithNoFollow())
 	return lacks, hasInputs
+}
+
+// coversPassword reports whether a file, folder or glob has an unsent file that seems to contain a password.
+func (p *project) coversPassword(name string) (found bool) {
+	examine := func(match string, e fs.DirEntry) error {
+		if _, isSent := p.sent[match]; isSent || !e.Type().IsRegular() {
+			return nil
+		}
+		if p.filesRead++; found || p.filesRead > maxFilesRead {
+			return fs.SkipAll
+		}
+		if f, err := p.files.Open(match); err == nil { // See project.
+			found, _ = sent.ReadForCredentials(match, f)
+			_ = f.Close() // It was only read.
+		}
+		return nil
+	}
+	for _, pattern := range []string{name, path.Join(escape(name), "**")} {
+		_ = doublestar.GlobWalk(p.files, pattern, examine, doublestar.WithNoFollow()) // See lacksMatch.
+	}
+	return found
 }
 
 // providedPath matches the places that a unit has itself, and computed paths that may be anywhere.

@@ -26,7 +26,6 @@ type Review struct {
 	StdinBlocks string
 	// Marks and Folders are those of results.CollectOptions.
 	Marks, Folders []string
-	Private        []string // see Job
 	// Offered has the files that the job would get with its whole folder.
 	Offered []string
 	// Mentioned has the results of Find that may be outputs.

@@ -21,9 +21,6 @@ type Job struct {
 	// Ignored lists the files, folders and globs that no unit needs.
 	Ignored []string
 
-	// Private lists files that seem to contain a password. A folder or glob that has one is reported as Private.
-	Private []string
-
 	RunsOnLinux bool // some units may
 	IgnoresCase bool // a direct run does, in the names of files
 }
@@ -54,7 +51,7 @@ const (
 	Spelling  Kind = "spelling"  // a mentioned path that finds its files on Windows, but not on Linux
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
 	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
-	Private   Kind = "private"   // a file that only a PC has named and that looks private, or a glob that has such a file
+	Private   Kind = "private"   // a file that only a PC has named, and that looks private
 	Block     Kind = "block"     // a block of a split file, which is only standard input
 	Folder    Kind = "folder"    // a folder into which a unit could not write, because the unit lacks it
 )
@@ -68,6 +65,8 @@ type Missing struct {
 	Reason string `json:"reason"`
 	// MayBeOutput is a mentioned file, folder or glob that the units may only write. It is empty if they are known to lack the thing.
 	MayBeOutput string `json:"may_be_output,omitempty"`
+	// CoversPassword is set for a folder or glob with a file that seems to contain a password.
+	CoversPassword bool `json:"covers_password,omitempty"`
 }
 
 // String returns the name, with a $ if it is a variable.
@@ -80,11 +79,14 @@ func (m Missing) String() string {
 
 // Covers reports whether sending this folder or glob also sends another, different thing.
 func (m Missing) Covers(other Missing) bool {
-	return m.Kind == File && other.Kind == File && !m.IsWholeFolder() && m.Name != other.Name && matches(m.Name, other.Name) && !matches(other.Name, m.Name)
+	return m.Kind == File && other.Kind == File && !m.IsTooBroad() && m.Name != other.Name && matches(m.Name, other.Name) && !matches(other.Name, m.Name)
 }
 
 // IsWholeFolder reports whether the thing is a folder or glob that would send all files of the job's folder, including private ones.
 func (m Missing) IsWholeFolder() bool { return m.Kind == File && strings.Trim(m.Name, "./*") == "" }
+
+// IsTooBroad reports whether a hint must not suggest the thing as an input.
+func (m Missing) IsTooBroad() bool { return m.CoversPassword || m.IsWholeFolder() }
 
 // IsAmong reports whether the thing is one of some files, or a folder or glob that has one.
 func (m Missing) IsAmong(files []string) bool {
@@ -119,7 +121,7 @@ func Find(j Job, env Environment) []Missing {
 		f.checkArgument(argument)
 	}
 	f.checkLinks()
-	order := []Kind{Spelling, File, Private, Variable, Outside, Attribute, Locale}
+	order := []Kind{Spelling, File, Variable, Outside, Attribute, Locale}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})
@@ -137,10 +139,8 @@ func (f *finder) add(kind Kind, name, reason string) {
 }
 
 func (f *finder) addMissing(m Missing) {
-	if !slices.Contains(f.job.Private, m.Name) && m.IsAmong(f.job.Private) {
-		m.Kind = Private
-	}
 	if key := string(m.Kind) + " " + m.Name; f.found[key] == (Missing{}) {
+		m.CoversPassword = m.Kind == File && !f.lacksFile(m.Name) && f.coversPassword(m.Name)
 		f.found[key] = m
 	}
 }
