@@ -93,6 +93,7 @@ func TestOneYesGivesTheAnswerOfADirectRun(t *testing.T) {
 	}
 	found := map[string]string{}
 	for _, d := range append(g.agents, g.coordinator) {
+		d.stop() // A live sandbox has a folder that only root can list.
 		g.put(filepath.Join(d.state+"-tmp", "empty"), "")
 		g.findCanaries(found, password, d)
 	}
