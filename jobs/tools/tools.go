@@ -15,6 +15,8 @@ type Tool struct {
 	Package  string   // its name on conda-forge
 	With     []string // further packages, without which common uses fail or silently differ
 	Programs []string
+	// Difference is one sentence about the parts that Debian's build has and these packages lack. It is empty if none is known.
+	Difference string
 
 	versionOption string
 	banner        string            // a regular expression for the output of versionOption; its group is the version
