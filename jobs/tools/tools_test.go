@@ -2,7 +2,9 @@ package tools
 
 import (
 	"io/fs"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -18,6 +20,24 @@ func TestLookup(t *testing.T) {
 	for _, name := range []string{"", "r", "FFmpeg", "ffmpeg.exe", "./ffmpeg", "/usr/bin/ffmpeg", "poppler", "gdal_mine"} {
 		if tool, ok := Lookup(name); ok {
 			t.Errorf("%q is in %s", name, tool.Package)
+		}
+	}
+}
+
+// A difference is printed after "warning: ", with no other text.
+func TestDifferencesAreShortSentences(t *testing.T) {
+	const maxLength = 110
+	form := regexp.MustCompile(`^[a-z][^;\n]*[^.;\s]$`)
+	for _, tool := range All() {
+		text := tool.Difference
+		if text == "" {
+			continue
+		}
+		if len(text) > maxLength || !form.MatchString(text) || strings.Contains(text, ". ") {
+			t.Errorf("%q: want at most %d characters, a lower-case start, and no full stop or semicolon", text, maxLength)
+		}
+		if name := strings.TrimSuffix(tool.Package, "-base"); !strings.Contains(strings.ToLower(text), "conda-forge's "+name+" ") {
+			t.Errorf("%q does not name conda-forge's %s", text, name)
 		}
 	}
 }

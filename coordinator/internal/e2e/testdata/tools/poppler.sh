@@ -12,3 +12,5 @@ expect ' 00 00' od -An -tx1 page.pgm
 expect '<path' pdftocairo -svg text.pdf -
 expect '^%!PS' pdftops text.pdf -
 expect '^page +num' pdfimages -list text.pdf
+hide_system_fonts
+expect /env/fonts/DejaVuSerif.ttf pdffonts -subst times.pdf
