@@ -33,6 +33,9 @@ type Observation struct {
 	Listed []Listing `json:"listed,omitempty"`
 	// Unwritable lists the missing folders in which the unit tried to create a file or folder, and that it did not create afterwards.
 	Unwritable []string `json:"unwritable,omitempty"`
+	// Rewritten lists the files that the unit wrote after it had looked for them in vain, and the logs to which it appended. With an
+	// earlier version of such a file, it might have written something else. The list may be shortened without Partial.
+	Rewritten []string `json:"rewritten,omitempty"`
 	// Partial is set if the unit may have looked for other paths too, as when the trial run was cut short.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -57,14 +60,17 @@ func EntryKind(e fs.DirEntry) (kind string, visible bool) {
 	return kind, !strings.HasPrefix(e.Name(), ".") && e.Name() != "__pycache__"
 }
 
-// Encode returns the observation as JSON of at most MaxObservation bytes. As far as necessary, it shortens Unwritable, and then the
-// longer of the other lists.
+// Encode returns the observation as JSON of at most MaxObservation bytes. As far as necessary, it shortens Rewritten, Unwritable,
+// and then the longer of the other lists.
 func (o Observation) Encode() string {
-	for ; ; o.Partial = true {
+	for {
 		encoded, _ := json.Marshal(o) // These types cannot fail.
 		switch {
 		case len(encoded) <= MaxObservation:
 			return string(encoded)
+		case len(o.Rewritten) > 0:
+			o.Rewritten = o.Rewritten[:len(o.Rewritten)/2]
+			continue
 		case len(o.Unwritable) > 0:
 			o.Unwritable = o.Unwritable[:len(o.Unwritable)*7/8]
 		case len(o.Missing) > len(o.Listed):
@@ -72,6 +78,7 @@ func (o Observation) Encode() string {
 		default:
 			o.Listed = o.Listed[:len(o.Listed)*7/8]
 		}
+		o.Partial = true
 	}
 }
 

@@ -42,3 +42,13 @@ func TestUnwritableFoldersDoNotCrowdOutMissingPaths(t *testing.T) {
 		t.Errorf("got %+v, %v", got, ok)
 	}
 }
+
+func TestRewrittenFilesAreShortenedFirstAndWithoutPartial(t *testing.T) {
+	o := Observation{Missing: []string{"a"}, Unwritable: []string{"b"}}
+	for i := range 1000 {
+		o.Rewritten = append(o.Rewritten, fmt.Sprint("file", i))
+	}
+	if got, ok := DecodeObservation(o.Encode()); !ok || got.Partial || len(got.Missing)+len(got.Unwritable) != 2 || got.Rewritten[20] != "file20" {
+		t.Errorf("got %+v, %v", got, ok)
+	}
+}

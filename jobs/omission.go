@@ -5,6 +5,10 @@ import "bytes"
 // omissionPrefix starts the line that an agent appends to a unit's standard error when the result lacks files.
 const omissionPrefix = "[idlegrid: "
 
+// KilledProcesses starts the last part of an OmissionLine's message if background processes of the unit had to be killed. The names of
+// their programs follow it. The parts of a message are separated by a semicolon and a space.
+const KilledProcesses = "background processes were killed: "
+
 // OmissionLine formats a one-line message about files that are missing from a unit's result, for the end of its standard error.
 // A result has no field for it, because released clients refuse fields that they do not know.
 func OmissionLine(message string) string { return omissionPrefix + message + "]\n" }

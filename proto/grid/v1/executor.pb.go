@@ -533,7 +533,9 @@ type ExecutorRun struct {
 	// Like ExecutorFile.checksums, for stdin.
 	StdinChecksums []byte `protobuf:"bytes,9,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
 	// Unless 0, this is a trial run with that limit on its CPU time. It repeats the previous run, and its only reply is ExecutorDone.
-	ObserveUs     uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
+	ObserveUs uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
+	// How long other processes may keep running after a native command has exited.
+	BackgroundUs  uint64 `protobuf:"varint,11,opt,name=background_us,json=backgroundUs,proto3" json:"background_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -634,6 +636,13 @@ func (x *ExecutorRun) GetStdinChecksums() []byte {
 func (x *ExecutorRun) GetObserveUs() uint64 {
 	if x != nil {
 		return x.ObserveUs
+	}
+	return 0
+}
+
+func (x *ExecutorRun) GetBackgroundUs() uint64 {
+	if x != nil {
+		return x.BackgroundUs
 	}
 	return 0
 }
@@ -1602,7 +1611,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xc4\x02\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xe9\x02\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1615,7 +1624,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x0fstdin_checksums\x18\t \x01(\fR\x0estdinChecksums\x12\x1d\n" +
 	"\n" +
 	"observe_us\x18\n" +
-	" \x01(\x04R\tobserveUs\"T\n" +
+	" \x01(\x04R\tobserveUs\x12#\n" +
+	"\rbackground_us\x18\v \x01(\x04R\fbackgroundUs\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +

@@ -3,7 +3,9 @@ package host
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -130,6 +132,32 @@ func (j *Job) processes() ([]uintptr, error) {
 		pids      [maxListed]uintptr
 	}](j, windows.JobObjectBasicProcessIdList)
 	return list.pids[:list.listed], err
+}
+
+// Programs returns the file name of each process's program. It leaves out the console host, which Windows starts and ends by itself.
+func (j *Job) Programs() (names []string, err error) {
+	pids, err := j.processes()
+	for _, pid := range pids {
+		if name := programOf(uint32(pid)); !strings.EqualFold(name, "conhost.exe") {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// programOf returns a placeholder if the process cannot be examined, as while it ends.
+func programOf(pid uint32) string {
+	const unknown = "unknown program"
+	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
+	if err != nil {
+		return unknown
+	}
+	defer windows.CloseHandle(process)
+	path := make([]uint16, windows.MAX_LONG_PATH)
+	if windows.QueryFullProcessImageName(process, 0, &path[0], new(uint32(len(path)))) != nil {
+		return unknown
+	}
+	return filepath.Base(windows.UTF16ToString(path))
 }
 
 // Kill ends all processes and waits until they are gone.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -24,6 +25,7 @@ type Selection struct {
 	unselected, links, temporary fileList
 	// inMatchedFolder is the unselected files whose folder a glob matches, as res/* matches that of res/2020/a.
 	inMatchedFolder fileList
+	killed          fileList // programs
 }
 
 // New returns an empty selection for the job that a child has loaded.
@@ -83,6 +85,9 @@ func IsSettings(entry string) bool { return strings.HasPrefix(entry, ".") || ent
 // AddTemporary records a file that the unit left in its home or temporary folder, by the path that the unit used.
 func (s *Selection) AddTemporary(name string) { s.temporary.add(name) }
 
+// AddKilled records the program of a background process that was killed, and may not have written all its output.
+func (s *Selection) AddKilled(program string) { s.killed.add(program) }
+
 // Report describes the missing files in the reply that ends the unit.
 func (s *Selection) Report(done *gridv1.ExecutorDone) {
 	var parts []string
@@ -100,6 +105,9 @@ func (s *Selection) Report(done *gridv1.ExecutorDone) {
 	}
 	if s.temporary.count > 0 {
 		parts = append(parts, "files outside the working directory are not returned: "+s.temporary.String())
+	}
+	if s.killed.count > 0 {
+		parts = append(parts, jobs.KilledProcesses+s.killed.String())
 	}
 	done.Omission = strings.Join(parts, "; ")
 	if missing != "" {

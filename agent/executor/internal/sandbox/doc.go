@@ -9,6 +9,10 @@
 // On Windows the child stays outside the sandbox. It starts each unit in an AppContainer without network access and in a Job
 // Object. There are no mounts, so a unit works on copies of its inputs.
 //
+// After a command has exited, its other processes may keep running for 10 seconds, or for a tenth of a shorter timeout, but at least for
+// one second (background.go). A command that exits for a checkpoint gets one second. The unit's jobs.OmissionLine names the programs
+// that must then be killed.
+//
 // Units list folders in the order of package listing. On Linux that holds only for Python.
 //
 // Other systems have no sandbox: Attributes returns an error.
@@ -24,12 +28,15 @@
 //   - Python's listing of a folder with modules by its absolute path, because every import does that;
 //   - GDAL's listing of the folder of an open file, because the companion files that it looks for are sent.
 //
+// A checked and written file, and a .log file, are recorded apart as rewritten. They matter only if a result would overwrite the user's
+// version of them.
+//
 // It also records the missing folder of a failed write: an open that would create a file, a mkdir, or the target of a rename. It leaves
 // out a folder that the unit creates afterwards.
 //
 // The encoded record has at most 2,800 bytes, which a confidential job's report can carry (jobs.MaxObservation). That is room for about a
-// hundred paths. Files that the unit tried to read come before those that it only checked for. The folders of failed writes get the
-// remaining room.
+// hundred paths. Files that the unit tried to read come before those that it only checked for. The folders of failed writes, and then
+// the rewritten files, get the remaining room.
 //
 // A record is partial if the unit may have looked for other paths too. That is so if the record was shortened or exceeded maxLookups, if
 // the trial run failed or reached its time limit, or if it ended with another exit code or number of output lines than the unit.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -115,13 +116,16 @@ func (e *execution) outputOpen() bool {
 	return e.watched[watchStdout].Fd >= 0 || e.watched[watchStderr].Fd >= 0
 }
 
-// supervise forwards output and enforces the limits until the command has ended or the unit has failed.
+// supervise forwards output and enforces the limits until all processes have ended, the time for background processes is over, or the
+// unit has failed.
 func (e *execution) supervise() error {
 	limits := newLimiter(e)
-	for lingered := time.Duration(0); e.done.GetFailure() == nil && (e.pid != 0 || e.outputOpen() && lingered < lingerTime); {
-		start, timeout, lingers := time.Now(), limits.untilDue()+time.Millisecond, e.pid == 0 // poll rounds down
-		if lingers {
-			timeout = checkInterval
+	for waited := time.Duration(0); e.done.GetFailure() == nil; {
+		start, timeout, hasExited := time.Now(), limits.untilDue()+time.Millisecond, e.hasExited() // poll rounds down
+		if hasExited {
+			if timeout = e.backgroundPoll(waited); timeout == 0 {
+				return e.recordBackground()
+			}
 		} else if e.restart != nil {
 			timeout = min(timeout, e.restart.watcher.UntilDue()+time.Millisecond)
 		}
@@ -131,8 +135,8 @@ func (e *execution) supervise() error {
 		if _, err := e.poll(timeout); err != nil {
 			return err
 		}
-		if lingers {
-			lingered += min(time.Since(start), checkInterval) // any more was spent frozen
+		if hasExited {
+			waited += min(time.Since(start), checkInterval) // any more was spent frozen
 		}
 		if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 			return err
@@ -143,6 +147,17 @@ func (e *execution) supervise() error {
 		}
 	}
 	return nil
+}
+
+// recordBackground records the processes that are still running, and will be killed.
+func (e *execution) recordBackground() error {
+	processes, err := unitProcesses()
+	for _, status := range processes {
+		if isZombie := strings.HasPrefix(status.line("State:"), "Z") && status.number("Threads") <= 1; status != "" && !isZombie {
+			e.killed = append(e.killed, status.name())
+		}
+	}
+	return err
 }
 
 // poll waits for output, a request or the command's exit, and handles the first two. It reports false if nothing happened.

@@ -141,16 +141,30 @@ func (w eventWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// supervise forwards output and enforces the limits until the command has ended or the unit has failed.
+// supervise forwards output and enforces the limits until all processes have ended, the time for background processes is over, or the
+// unit has failed.
 func (e *execution) supervise(limits *limiter) (err error) {
-	tick := time.Tick(checkInterval)
-	for lingered := time.Duration(0); err == nil && e.done.GetFailure() == nil && lingered < lingerTime; {
-		select {
-		case handle, open := <-e.events:
-			if !open {
-				return nil
+	tick, events := time.Tick(checkInterval), e.events
+	for waited := time.Duration(0); err == nil && e.done.GetFailure() == nil; {
+		var poll <-chan time.Time
+		if e.exited {
+			programs, err := e.job.Programs()
+			interval := e.backgroundPoll(waited)
+			if err != nil || len(programs) == 0 || interval == 0 {
+				e.killed = append(e.killed, programs...)
+				return err
 			}
-			err = handle()
+			poll = time.After(interval)
+		}
+		start := time.Now()
+		select {
+		case <-poll:
+		case handle, open := <-events:
+			if open {
+				err = handle()
+			} else {
+				events = nil
+			}
 		case request, open := <-e.requests:
 			if !open {
 				return e.receiveErr
@@ -159,10 +173,10 @@ func (e *execution) supervise(limits *limiter) (err error) {
 		case <-e.restartFilesDue():
 			err = e.watchRestartFiles()
 		case <-tick:
-			if e.exited {
-				lingered += checkInterval
-			}
 			err = limits.check()
+		}
+		if poll != nil {
+			waited += min(time.Since(start), checkInterval) // any more was spent frozen
 		}
 	}
 	return err

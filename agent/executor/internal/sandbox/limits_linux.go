@@ -24,21 +24,28 @@ func (l *limiter) untilDue() time.Duration {
 	return max(0, min(time.Until(l.processesDue), time.Until(l.filesDue)))
 }
 
+// unitProcesses returns the status file of each process of the unit, by its ID.
+func unitProcesses() (map[int]procFile, error) {
+	entries, err := os.ReadDir("/proc")
+	statuses := map[int]procFile{}
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil && pid != 1 {
+			statuses[pid] = readProcFile(entry.Name(), "status")
+		}
+	}
+	return statuses, err
+}
+
 func (e *execution) checkProcesses() error {
 	e.checkKills()
-	entries, err := os.ReadDir("/proc")
+	statuses, err := unitProcesses()
 	if err != nil {
 		return err
 	}
 	tasks, processes := uint64(0), map[string]memoryUse{}
-	statuses := map[int]procFile{}
-	for _, entry := range entries {
-		if pid, err := strconv.Atoi(entry.Name()); err == nil && pid != 1 {
-			status := readProcFile(entry.Name(), "status")
-			statuses[pid] = status
-			tasks += status.number("Threads")
-			processes[entry.Name()] = memoryUse{status.bytes("RssAnon") + status.bytes("VmSwap"), status.bytes("RssShmem")}
-		}
+	for pid, status := range statuses {
+		tasks += status.number("Threads")
+		processes[strconv.Itoa(pid)] = memoryUse{status.bytes("RssAnon") + status.bytes("VmSwap"), status.bytes("RssShmem")}
 	}
 	e.kills.watch(statuses, e.pid)
 	inFiles, err := memoryInFiles(maps.Keys(processes))

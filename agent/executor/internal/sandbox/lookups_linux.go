@@ -71,6 +71,7 @@ type interest int
 
 const (
 	resolved  interest = iota + 1 // it examined the path without following a link, as SQLite does before it opens one
+	logged                        // it appended to a log
 	checked                       // it tested whether the path exists
 	wanted                        // it tried to read or extend the file
 	discarded                     // it tried to delete the file before it wanted the contents
@@ -146,7 +147,7 @@ func (l *lookups) record(n *notification) {
 // interest returns the meaning of a call for a missing path, or 0. Appending or updating after a check is how programs write a new file.
 func (c watchedCall) interest(name string, flags uint64, earlier interest) interest {
 	extends := flags&unix.O_APPEND != 0 || flags&unix.O_CREAT != 0 && flags&unix.O_RDWR != 0
-	extends = extends && path.Ext(name) != ".log" && path.Ext(name) != ".lock"
+	extends = extends && path.Ext(name) != ".lock"
 	switch {
 	case c.removes && earlier < wanted:
 		return discarded
@@ -154,6 +155,8 @@ func (c watchedCall) interest(name string, flags uint64, earlier interest) inter
 		return resolved
 	case !c.opens:
 		return checked
+	case extends && path.Ext(name) == ".log":
+		return logged
 	case flags&(unix.O_ACCMODE|unix.O_CREAT|unix.O_DIRECTORY|unix.O_PATH) == unix.O_RDONLY, extends && earlier < checked:
 		return wanted
 	case flags&unix.O_WRONLY != 0:
@@ -276,12 +279,20 @@ func isCompanionSearch(pid uint32, folder string) bool {
 		strings.Contains(string(readProcFile(fmt.Sprint(pid), "maps")), "/libgdal")
 }
 
-// observation returns what was seen, with the wanted files first. It leaves out the inputs that the unit has deleted, and the paths
-// that it has only checked and then written, as many programs do with their outputs.
+// observation returns what was seen, with the wanted files first. It leaves out the inputs that the unit has deleted. A file that it
+// has only checked and then written, as many programs do with their outputs, is not Missing but Rewritten.
 func (l *lookups) observation() jobs.Observation {
 	exists := func(folder, name string) bool { return unix.Access(path.Join(folder, name), unix.F_OK) == nil }
 	l.seen.Missing = slices.DeleteFunc(l.seen.Missing, func(name string) bool {
-		return l.missing[name] == discarded || l.missing[name] < wanted && exists(l.project, name) || l.project == WorkDir && exists(InputDir, name)
+		shown := l.missing[name]
+		if shown == discarded || l.project == WorkDir && exists(InputDir, name) {
+			return true
+		}
+		info, err := os.Stat(path.Join(l.project, name))
+		if (shown == logged || shown == checked) && err == nil && info.Mode().IsRegular() {
+			l.seen.Rewritten = append(l.seen.Rewritten, name)
+		}
+		return shown == logged || shown < wanted && err == nil
 	})
 	// A folder can also appear as a link, or inside a renamed folder.
 	l.seen.Unwritable = slices.DeleteFunc(l.seen.Unwritable, func(name string) bool { return exists(l.project, name) })

@@ -120,3 +120,22 @@ func TestObservationIsBounded(t *testing.T) {
 		t.Errorf("got %.100s…", got)
 	}
 }
+
+func TestRewrittenFilesAreObserved(t *testing.T) {
+	p, prog := newPool(t, executor.Options{}), program(input(t, "sent", "1"))
+	for script, want := range map[string]string{
+		`test -e out || date >out`:                   "out",
+		`test -e totals; echo 1 >>totals`:            "totals",
+		`echo 1 >>a.log; echo 1 | tee -a b.log`:      "a.log b.log",
+		`date >out; test -e out; date >a.log`:        "",
+		`test -e sent; date >sent`:                   "",
+		`test -e old; rm -f old; date >old`:          "",
+		`test -d folder || mkdir folder; : 9>a.lock`: "",
+		`test -L link; date >link`:                   "",
+	} {
+		r := run(t, p, prog, observed(shell("set +e; "+script)))
+		if o, ok := jobs.DecodeObservation(r.Observation); !ok || strings.Join(o.Rewritten, " ") != want || len(o.Missing) > 0 {
+			t.Errorf("%s: the observation is %s, want only %q", script, r.Observation, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
@@ -14,9 +15,6 @@ import (
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
-const lingerTime = time.Second
 
 // unit is one run request. Its command is started again after each checkpoint. The errors of its methods are faults of the
 // sandbox; whatever the unit did wrong goes into done.
@@ -32,6 +30,7 @@ type unit struct {
 	stopping     bool          // StopFile exists: the agent waits for a checkpoint
 	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
 	savedCPU     time.Duration // of this run, at that checkpoint
+	killed       []string      // the programs of the background processes that did not end in time
 	progress     restartProgress
 	restart      *restartRun // nil without restart files, and in a trial run
 }
@@ -45,6 +44,24 @@ type ending struct {
 func (u *unit) ending() ending { return ending{u.done.GetExitCode(), u.stdoutLines} }
 
 func (u *unit) isTrial() bool { return u.request.GetObserveUs() > 0 }
+
+// asksForRestart reports whether the command, which has exited, has saved a checkpoint and is to be started again.
+func (u *unit) asksForRestart() bool {
+	return u.done.GetExitCode() == ExitCheckpoint && u.request.GetRestart()
+}
+
+// backgroundPoll returns the time until the next check for background processes, or 0 if their time is over. waited is the time since
+// the command's exit. The first checks come quickly, because most such processes are helpers that end with the command.
+func (u *unit) backgroundPoll(waited time.Duration) time.Duration {
+	limit := time.Duration(u.request.GetBackgroundUs()) * time.Microsecond
+	if u.asksForRestart() { // The PC may be about to sleep, and needs the checkpoint.
+		limit = min(limit, minBackgroundTime)
+	}
+	if waited >= limit {
+		return 0
+	}
+	return min(max(waited/4, time.Millisecond), checkInterval)
+}
 
 // fail records the unit's first failure.
 func (u *unit) fail(f *gridv1.Failure) {
@@ -104,7 +121,7 @@ func (u *unit) runToEnd() error {
 		if err := u.checkFreeSpace(); err != nil {
 			return err
 		}
-		if u.done.GetFailure() != nil || u.done.GetExitCode() != ExitCheckpoint || !u.request.GetRestart() {
+		if u.done.GetFailure() != nil || !u.asksForRestart() {
 			return nil
 		}
 		if err := u.saveCheckpoint(); err != nil || u.done.GetFailure() != nil {
@@ -125,6 +142,9 @@ func (u *unit) sendResults() error {
 	if err := cmp.Or(u.workspace.collect(&r), r.check()); err != nil {
 		u.fail(exitFailure(err))
 		return nil
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(u.killed))) {
+		r.selection.AddKilled(name)
 	}
 	r.selection.Report(u.done)
 	u.done.Effects = r.effects.Encode()

@@ -80,6 +80,11 @@ func helperMain(action string, args []string) error {
 			return child.Start()
 		}
 		return child.Run()
+	case "detach":
+		return exec.Command(os.Args[0], append([]string{"helper"}, args...)...).Start()
+	case "late":
+		time.Sleep(2 * time.Second)
+		return os.WriteFile("late", []byte("result"), 0o600)
 	case "tick":
 		if err := os.WriteFile(filepath.Join(os.Getenv("TMPDIR"), fmt.Sprint("pid-", os.Getpid())), nil, 0o600); err != nil {
 			return err
@@ -140,7 +145,7 @@ func TestUnits(t *testing.T) {
 		{[]string{"blocked"}, "", "application control"},
 		{[]string{"vandal"}, "", "deleted or replaced its checkpoint folder"},
 		{[]string{"checkpoint"}, "xx", ""},
-		{[]string{"orphan"}, "", ""},
+		{[]string{"detach", "late"}, " late=result", ""},
 		{[]string{"files"}, "[] [data sim.exe] input input data/a.txt=changed new=result", ""},
 	} {
 		r, err := pool.Run(t.Context(), prog, helper(c.args...))
@@ -163,6 +168,18 @@ func TestUnits(t *testing.T) {
 	missing := &executor.Program{Runtime: executor.RuntimeNative, Memory: prog.Memory, Command: "no-such-program"}
 	if err := pool.Prepare(t.Context(), missing); !errors.Is(err, executor.ErrNoCommand) {
 		t.Errorf("a missing command: %v", err)
+	}
+}
+
+func TestKilledBackgroundProcessIsNamed(t *testing.T) {
+	pool, prog, _ := setUp(t)
+	for _, args := range []string{"orphan", "detach tick"} {
+		u := helper(strings.Fields(args)...)
+		u.Timeout = 30 * time.Second
+		r, err := pool.Run(t.Context(), prog, u)
+		if err != nil || r.Failure.Failed() || !strings.HasSuffix(jobs.OmissionIn(r.Outcome.Stderr), jobs.KilledProcesses+`"sim.exe"`) {
+			t.Errorf("%s: stderr %q, failure %v, error %v", args, r.Outcome.Stderr, r.Failure, err)
+		}
 	}
 }
 
