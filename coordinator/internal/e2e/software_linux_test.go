@@ -60,10 +60,11 @@ func workloads() []workload {
 		install: linkTools + "; for n in 1 2; do [ -f $n.wav ] || ffmpeg -f lavfi -i sine=${n}00:d=1 $n.wav; done",
 		command: "ffmpeg -v error -i {}.wav out{}.flac", result: "sha256sum out?.flac",
 	}, {
-		name: "R", packages: "r-base=4.4 r-data.table r-jsonlite", install: linkTools, software: "software: r-base 4.4", command: "Rscript sum.R {}",
+		name: "R", packages: "r-base=4.4 r-data.table r-jsonlite", install: linkTools, software: "(renv.lock has 1.8.8)", command: "Rscript sum.R {}",
 		files: map[string]string{
-			"sum.R":  `library(data.table); source("show.R"); report(data.table(x = 1:3)[, sum(x) * as.integer(commandArgs(TRUE))])`,
-			"show.R": `report <- function(x) writeLines(c(jsonlite::toJSON(x), R.version.string))`,
+			"renv.lock": `{"Packages": {"jsonlite": {"Version": "1.8.8", "Source": "Repository", "Repository": "CRAN"}}}`,
+			"sum.R":     `library(data.table); source("show.R"); report(data.table(x = 1:3)[, sum(x) * as.integer(commandArgs(TRUE))])`,
+			"show.R":    `report <- function(x) writeLines(c(jsonlite::toJSON(x), R.version.string, format(packageVersion("jsonlite"))))`,
 		},
 	}, {
 		name: "script around Python", packages: notebookPackages, install: enterVenv, software: "numpy 2.2", command: "bash run.sh {}",
@@ -101,8 +102,9 @@ func TestSoftwareGoesWithTheJob(t *testing.T) {
 			direct := run("for n in 1 2; do " + strings.ReplaceAll(w.command, "{}", "$n") + "; done\n" + w.result).stdout
 			for repetition := range 2 {
 				out := run("gridctl parallel " + w.command + " ::: 1 2\n" + w.result)
-				if out.says(t, w.software); out.stdout != direct || direct == "" || strings.Contains(out.stderr, "warning: ") {
-					t.Errorf("got %q, want %q without a warning\n%s", out.stdout, direct, out.stderr)
+				hasOtherWarning := strings.Count(out.stderr, "warning: ") > strings.Count(out.stderr, "warning: conda-forge's ")
+				if out.says(t, w.software); out.stdout != direct || direct == "" || hasOtherWarning {
+					t.Errorf("got %q, want %q without a warning other than the table's\n%s", out.stdout, direct, out.stderr)
 				}
 				if repetition > 0 && (strings.Contains(out.stderr, "solving") || strings.Contains(out.stderr, "downloading")) {
 					t.Errorf("the repetition prepared its packages again:\n%s", out.stderr)

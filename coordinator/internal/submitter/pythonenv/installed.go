@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -13,7 +14,11 @@ import (
 type Distribution struct {
 	Name, Version string
 	IsFromPip     bool // pip or uv has installed it, and not conda
+	IsFromURL     bool // they took it from a folder, file or repository instead of an index
 }
+
+// condaBuildFolder matches the source that pip has recorded while it built a conda package. _distributions.py has the same rule.
+var condaBuildFolder = regexp.MustCompile(`feedstock_root|conda-bld|rattler-build|/croot/|/bld/`)
 
 // Installed lists the environment's own packages, without running its Python.
 func (e *Environment) Installed() (all []Distribution, _ error) {
@@ -21,15 +26,26 @@ func (e *Environment) Installed() (all []Distribution, _ error) {
 	onUnix, unixErr := fs.Glob(root, "lib/python*/site-packages/*.dist-info")
 	onWindows, windowsErr := fs.Glob(root, "Lib/site-packages/*.dist-info")
 	for _, folder := range slices.Concat(onUnix, onWindows) {
-		installer, err := fs.ReadFile(root, folder+"/INSTALLER")
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		installer, installerErr := readOptional(root, folder+"/INSTALLER")
+		source, sourceErr := readOptional(root, folder+"/direct_url.json")
+		if err := errors.Join(installerErr, sourceErr); err != nil {
 			return nil, err
 		}
 		name, version, _ := strings.Cut(strings.TrimSuffix(path.Base(folder), ".dist-info"), "-")
-		d := Distribution{name, version, slices.Contains([]string{"pip", "uv"}, strings.TrimSpace(string(installer)))}
+		d := Distribution{Name: name, Version: version, IsFromPip: slices.Contains([]string{"pip", "uv"}, strings.TrimSpace(string(installer)))}
+		d.IsFromURL = d.IsFromPip && len(source) > 0 && !condaBuildFolder.Match(source)
 		if !slices.Contains(all, d) { // conda links lib/python3.1 to lib/python3.12.
 			all = append(all, d)
 		}
 	}
 	return all, errors.Join(unixErr, windowsErr)
+}
+
+// readOptional returns nothing for a missing file.
+func readOptional(root fs.FS, name string) ([]byte, error) {
+	data, err := fs.ReadFile(root, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return data, err
 }

@@ -157,7 +157,7 @@ func TestEntryPointWithANotebook(t *testing.T) {
 			t.Errorf("%s: %+v, %q, %v", source, choice, notes, err)
 		}
 	}
-	if all, err := e.Installed(); err != nil || !slices.Contains(all, Distribution{"public", "1.0", true}) || !slices.Contains(all, Distribution{"ours", "1.0", false}) {
+	if all, err := e.Installed(); err != nil || !slices.Contains(all, Distribution{"public", "1.0", true, false}) || !slices.Contains(all, Distribution{"ours", "1.0", false, false}) {
 		t.Errorf("installed: %v, %v", all, err)
 	}
 	if Providing("/usr/bin/sort") != nil {

@@ -26,28 +26,87 @@ func folderWith(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-func TestInstalledAsksR(t *testing.T) {
+func needR(t *testing.T) {
+	t.Helper()
 	if _, err := exec.LookPath("Rscript"); err != nil {
 		testenv.Missing(t, "no Rscript")
 	}
-	t.Setenv("R_LIBS", folderWith(t, map[string]string{
+}
+
+func TestInstalledAsksR(t *testing.T) {
+	needR(t)
+	library := folderWith(t, map[string]string{
 		"aa/DESCRIPTION": "Package: aa\r\nVersion: 1.5-3\r\nTitle: a\r\n Version: 9\r\nRepository: CRAN\r\nbiocViews:\r\n",
-		"bb/DESCRIPTION": "Package: bb\nVersion: 1.0\nbiocViews: Genetics\n",
+		"bb/DESCRIPTION": "Package: bb\nVersion: 1.0\nDepends: R (>= 3.5), stats\nImports: aa (>=\n  1.0),\n\tcc, bb\nbiocViews: Genetics\n",
 		"cc/DESCRIPTION": "Package: cc\nVersion: 1.0\n",
-		"dd/DESCRIPTION": "Package: dd\nVersion: 1.0\n",
-	}))
-	t.Chdir(folderWith(t, map[string]string{
-		".Rprofile": "stop('the profile ran')\n", ".Renviron": "R_LIBS=none\n",
-		"renv.lock": `{"Packages": {"dd": {"Version": "2.0", "Source": "GitHub", "Requirements": []}}}`,
-	}))
-	got, err := Installed(t.Context(), ".", []string{"aa", "bb", "cc", "dd", "absent"})
-	want := map[string]Package{"aa": {"1.5_3", ""}, "bb": {"1.0", "Bioconductor"}, "cc": {"1.0", "a local build"}, "dd": {"2.0", "GitHub"}}
+	})
+	t.Setenv("R_LIBS", library)
+	got, err := Installed(t.Context(), t.TempDir(), []string{"bb", "absent"})
+	library = filepath.ToSlash(library)
+	want := map[string]Package{"aa": {"1.5_3", "", library}, "bb": {"1.0", "Bioconductor", library}, "cc": {"1.0", LocalBuild, library}}
 	if err != nil || got.Version == "" || !maps.Equal(got.Packages, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	t.Setenv("R_PROFILE_USER", filepath.Join(folderWith(t, map[string]string{"profile": "stop('broken')\n"}), "profile"))
 	if _, err := Installed(t.Context(), ".", nil); err == nil || !strings.Contains(err.Error(), "broken") {
 		t.Errorf("with a broken R: %v", err)
+	}
+}
+
+func TestInstalledFindsTheLibraryThatRscriptUses(t *testing.T) {
+	needR(t)
+	release := func(version string) string { return "Package: aa\nRepository: CRAN\nVersion: " + version }
+	t.Setenv("R_LIBS", folderWith(t, map[string]string{"aa/DESCRIPTION": release("1")}))
+	r, err := askR(t.Context(), ".", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const forbidden, renv = "stop('the profile ran')\n", "source(\"renv/activate.R\")\n"
+	inRenv := "R-" + r.version[:strings.LastIndex(r.version, ".")] + "/" + r.platform + "/aa/DESCRIPTION"
+	for name, c := range map[string]struct {
+		files          map[string]string
+		version, doubt string
+	}{
+		"only a lock file":   {map[string]string{}, "1", ""},
+		"inactive renv":      {map[string]string{".Rprofile": forbidden + "# " + renv, "renv/library/" + inRenv: release("2")}, "1", ""},
+		"renv":               {map[string]string{".Rprofile": forbidden + renv, "renv/library/" + inRenv: release("2")}, "2", ""},
+		"renv with a system": {map[string]string{".Rprofile": "\uFEFF" + renv, "renv/library/linux-debian-bookworm/" + inRenv: release("2")}, "2", ""},
+		"renv elsewhere":     {map[string]string{".Rprofile": renv, "renv/library/R-1.0/a/aa/DESCRIPTION": release("2")}, "9", "no library for your R"},
+		".Renviron":          {map[string]string{".Renviron": "R_LIBS=lib\n", "lib/aa/DESCRIPTION": release("3")}, "3", ""},
+		"profile's library":  {map[string]string{".Rprofile": forbidden + ".libPaths('lib')\n"}, "1", ".Rprofile chooses"},
+		"another profile":    {map[string]string{".Renviron": "R_PROFILE=a.R\nR_PROFILE_USER=a.R\n", "a.R": forbidden}, "1", ".Renviron chooses"},
+	} {
+		c.files[LockFile] = `{"R": {"Version": "3.0.0"}, "Packages": {"aa": {"Version": "9", "Repository": "CRAN"}}}`
+		got, err := Installed(t.Context(), folderWith(t, c.files), []string{"aa"})
+		if err != nil || got.Version != r.version || got.Packages["aa"].Version != c.version || got.Locked.Packages["aa"].Version != "9" ||
+			!strings.Contains(got.Doubt, c.doubt) || (got.Doubt == "") != (c.doubt == "") {
+			t.Errorf("%s: got %+v, %v", name, got, err)
+		}
+	}
+}
+
+func TestOrigin(t *testing.T) {
+	const cran = "Repository: CRAN\nDate/Publication: 2023-01-25 10:20:08 UTC\n"
+	for fields, want := range map[string]string{
+		cran + "Packaged: 2023-01-26 01:00:00 UTC; a":                                  "",
+		cran + "Packaged: Tue Jan 24 10:00:00 2023; a":                                 "",
+		cran + "RemoteType: standard":                                                  "",
+		cran + "RemoteType: url\nRemoteUrl: https://cran.r-project.org/src/a_1.tar.gz": "",
+		"Source: Repository\nRepository: P3M":                                          "",
+		"Priority: recommended":                                                        "",
+		cran + "Packaged: 2024-05-01 01:00:00 UTC; a":                                  "a rebuilt copy of its source",
+		cran + "RemoteType: local":                                                     "a local folder or file",
+		cran + "Source: Cellar":                                                        "a local folder or file",
+		"Priority: recommended\nRemoteType: local":                                     "a local folder or file",
+		cran + "RemoteType: url\nRemoteUrl: https://example.org/a_1.tar.gz":            "a URL",
+		cran + "RemoteType: gitlab":                                                    "a Git repository",
+		cran + "RemoteType: github":                                                    "GitHub",
+		"RemoteType: bioc_git2r":                                                       "Bioconductor",
+		"Repository: office":                                                           "a repository other than CRAN",
+	} {
+		if got := parseDescription(fields).origin(); got != want {
+			t.Errorf("%q: got %q, want %q", fields, got, want)
+		}
 	}
 }
 
@@ -67,11 +126,11 @@ func TestInstalledWithoutR(t *testing.T) {
 }
 
 func TestOversizedLockIsRefused(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "renv.lock")
-	if err := os.WriteFile(name, []byte("{}"+strings.Repeat(" ", maxLockBytes)), 0o600); err != nil {
+	name := filepath.Join(t.TempDir(), LockFile)
+	if err := os.WriteFile(name, []byte("{}"+strings.Repeat(" ", maxProjectFile)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readLock(name); err == nil || !strings.Contains(err.Error(), "16 MiB") {
+	if _, err := readLock(filepath.Dir(name), nil); err == nil || !strings.Contains(err.Error(), "16 MiB") {
 		t.Errorf("got %v", err)
 	}
 }

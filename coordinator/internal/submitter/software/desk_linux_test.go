@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 var channel = map[string]string{
 	"ffmpeg": "9.0 5.1.2", "gromacs": "2026.3", "r-base": "4.5.1 4.2.2", "r-yaml": "2.4 2.3.7", "r-mass": "7.3_60", "r-ours": "1.0", "r-unused": "1.0",
 	"runner": "2.0 1.0", "kernel": "2.0 1.0", "numpy": "2.0 1.0", "office": "1.0", "pip": "1.0",
-	"r-data.table": "1.0", "r-bit64": "1.0", "ipykernel": "1.0", "papermill": "1.0",
+	"r-data.table": "1.0", "r-bit64": "1.0", "ipykernel": "1.0", "papermill": "1.0", "rates": "1.0",
 }
 
 func fakeMicromamba() {
@@ -44,7 +44,8 @@ func fakeMicromamba() {
 			os.Exit(1)
 		}
 		solved = append(solved, map[string]any{
-			"name": name, "version": versions[i], "fn": name + ".conda", "size": 1, "sha256": jobs.DigestOf(nil).String(), "depends": []string{"python"},
+			"name": name, "version": versions[i], "fn": name + ".conda", "url": "https://conda.anaconda.org/conda-forge/noarch/" + name + ".conda",
+			"size": 1, "sha256": jobs.DigestOf(nil).String(), "depends": []string{"python"},
 		})
 	}
 	json.NewEncoder(os.Stdout).Encode(map[string]any{"actions": map[string]any{"LINK": solved}})
@@ -62,7 +63,7 @@ func put(t *testing.T, name, text string) {
 	must(t, os.WriteFile(name, []byte(text), 0o700))
 }
 
-// atDesk changes to a project. The user has some tools, a conda environment in ../conda, and R packages according to renv.lock.
+// atDesk changes to a project. The user has some tools, a conda environment in ../conda, and R packages in ../library.
 func atDesk(t *testing.T) {
 	if environment.Platform() != environment.DefaultPlatform {
 		t.Skip("environments stay at home on Arm")
@@ -78,14 +79,20 @@ func atDesk(t *testing.T) {
 	}
 	put(t, "bin/gmx", "#!/bin/sh\n# wraps gmx")
 	put(t, "bin/pandoc", "#!/bin/sh\n# wraps pandoc")
-	put(t, "bin/Rscript", "#!/bin/sh\n# Rscript\nprintf '<idlegrid>\\n4.2.2\\n</idlegrid>'")
-	put(t, "project/renv.lock", `{"R": {"Version": "4.2.2"}, "Packages": {"yaml": {"Version": "2.3.7", "Repository": "CRAN"},
-		"bit64": {"Version": "1.0", "Repository": "CRAN"},
-		"MASS": {"Version": "7.3-58", "Repository": "CRAN"}, "ours": {"Version": "1.0", "Source": "GitHub"}}}`)
+	put(t, "bin/Rscript", "#!/bin/sh\n# Rscript\nprintf '<idlegrid>\\n4.2.2\\nlinux\\n"+home+"/library\\n</idlegrid>'")
+	for name, fields := range map[string]string{"yaml": "2.3.7", "bit64": "1.0", "MASS": "7.3-58", "ours": "1.0\nRemoteType: github"} {
+		put(t, "library/"+name+"/DESCRIPTION", rDescription(name, fields))
+	}
+	must(t, os.Mkdir("project", 0o700))
 	t.Chdir("project")
 	put(t, "fit.R", `library(yaml); source("lib.R"); if (FALSE) unused::f()`)
 	put(t, "lib.R", `MASS::rlm; stats::lm`)
 	put(t, "fit.py", "import numpy")
+}
+
+// rDescription returns the DESCRIPTION of a package from CRAN. fields starts with its version.
+func rDescription(name, fields string) string {
+	return "Package: " + name + "\nRepository: CRAN\nVersion: " + fields
 }
 
 // addVenv adds a venv with numpy, whose entry point is f2py.

@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -26,11 +26,18 @@ const maxRScript = 4 << 20
 // rPackages are those that a job's scripts load.
 type rPackages struct {
 	rlibrary.Uses
-	installed     map[string]rlibrary.Package // the user's
-	hasOwnLibrary bool                        // a script names a folder of packages
+	installed map[string]rlibrary.Package // the user's, with their dependencies
+	locked    map[string]rlibrary.Package // those of the project's lock file
+	// libraryDoubt says why the scripts may load other packages than the installed ones, or is empty.
+	libraryDoubt string
 }
 
 func (r rPackages) names() []string { return slices.Concat(r.Required, r.Optional) }
+
+// packageNamed returns the user's package. The lock file stands in for one that is not installed.
+func (r rPackages) packageNamed(name string) rlibrary.Package {
+	return cmp.Or(r.installed[name], r.locked[name])
+}
 
 func (s *survey) surveyR(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(s.programs, program.isR) {
@@ -50,10 +57,10 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	s.r.Optional = append(s.r.Optional, onDemand...)
 	// Code that mentions a package which the user lacks does not run at home, so it must not run on the grid.
 	s.r.Optional = slices.DeleteFunc(s.r.Optional, func(name string) bool { return own.Packages[name] == rlibrary.Package{} })
-	s.r.installed = own.Packages
-	s.own.add("r-base", own.Version)
-	for name, p := range own.Packages {
-		s.own.add(rlibrary.CondaName(name), p.Version)
+	s.r.installed, s.r.libraryDoubt = own.Packages, cmp.Or(s.r.libraryDoubt, own.Doubt)
+	s.own.addR(own)
+	if own.Locked != nil {
+		s.r.locked = own.Locked.Packages
 	}
 	return nil
 }
@@ -76,11 +83,12 @@ func scanR(spec *manifest.Spec) (rPackages, error) {
 	return packagesOf(slices.Concat(sources, scripts, documents)), err
 }
 
-var ownLibrary = regexp.MustCompile(`(?m)^[^#\n]*(\.libPaths\([^)]|\blib\.loc *=)`)
-
 func packagesOf(sources []rlibrary.Source) rPackages {
-	namesLibrary := func(s rlibrary.Source) bool { return ownLibrary.MatchString(s.Text) }
-	return rPackages{Uses: rlibrary.Scan(sources...), hasOwnLibrary: slices.ContainsFunc(sources, namesLibrary)}
+	r := rPackages{Uses: rlibrary.Scan(sources...)}
+	if slices.ContainsFunc(sources, func(s rlibrary.Source) bool { return rlibrary.ChoosesLibrary(s.Text) }) {
+		r.libraryDoubt = "the script chooses its own R library"
+	}
+	return r
 }
 
 func readSources(dir string, names []string, isWanted func(name string) bool) (sources []rlibrary.Source, _ error) {
@@ -107,7 +115,7 @@ func (w *plan) addRPackages() {
 		return
 	}
 	for _, name := range w.r.names() {
-		own, condaName, inBioconda := w.r.installed[name], rlibrary.CondaName(name), "bioconductor-"+strings.ToLower(name)
+		own, condaName, inBioconda := w.r.packageNamed(name), rlibrary.CondaName(name), "bioconductor-"+strings.ToLower(name)
 		switch version := w.own.of(inBioconda).version; {
 		case version != "" || w.listed.Versions[inBioconda] != "":
 			w.prefer(environment.Preferred{Name: inBioconda, Version: version, Channel: "bioconda"})
@@ -118,8 +126,8 @@ func (w *plan) addRPackages() {
 			w.prefer(environment.Preferred{Name: condaName, Version: own.Version})
 		}
 	}
-	if w.r.hasOwnLibrary {
-		w.note(notice.Warningf("the script chooses its own R library, whose packages may differ from the job's: list the versions with -p"))
+	if w.r.libraryDoubt != "" {
+		w.note(notice.Warningf("%s, so your packages may differ from the job's: list the versions with -p", w.r.libraryDoubt))
 	}
 	if w.r.Doubt != "" {
 		w.note(notice.Warningf("cannot tell which package %s loads: add a call of library with its name", w.r.Doubt))
@@ -131,7 +139,7 @@ func (w *plan) describeLacking(solved solution) (text string, isRequired bool) {
 	var names []string
 	loaded := w.r.names()
 	for _, name := range w.foreign {
-		names = append(names, fmt.Sprintf("your R package %s (from %s)", name, w.r.installed[name].Origin))
+		names = append(names, fmt.Sprintf("your R package %s (from %s)", name, w.r.packageNamed(name).Origin))
 		isRequired = isRequired || slices.Contains(w.r.Required, name)
 	}
 	for _, name := range solved.lacking {

@@ -8,8 +8,9 @@
 //   - A program of package tools brings its package if no PC has the program. In a job with a shell, the user must have it.
 //   - Any other program is the PC's.
 //
-// R also brings the packages that the scripts load. Choose applies the rules to a one-line job. Review only prints their result, for
-// a job whose packages are the user's decision. No code of the job runs.
+// R also brings the packages that the scripts load, in the versions that Rscript would load here. A warning names a tool whose build is
+// known to differ, and a private or changed package whose name the job takes from a public channel. Choose applies the rules to a one-line job.
+// Review only prints their result, for a job whose packages are the user's decision. No code of the job runs.
 package software
 
 import (
@@ -78,6 +79,10 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 	s.warnOfPersonalPrograms(wanted.declined)
 	s.warnOfReplacedPython(solved)
 	s.reportVersions(solved.set, wanted.programs)
+	s.warnOfNamesakes(solved.set)
+	for _, difference := range buildDifferences(wanted.programs) {
+		s.warn("%s", difference)
+	}
 	if scarce := s.selected(func(p program) bool { return !p.goesWithJob() && p.mayBeMissing() }); len(scarce) > 0 {
 		s.hint(describeScarce(scarce), s.plan(ctx, slices.Concat(wanted.programs, scarce)).remedy(ctx))
 	}
@@ -88,6 +93,7 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 	s := newSurvey(ctx, spec, o)
 	s.reportVersions(s.listed, nil)
+	s.warnOfNamesakes(s.listed)
 	wanted := s.plan(ctx, s.selected(func(p program) bool { return p.isInEnvironment() || p.mayBeMissing() }))
 	if len(wanted.programs)+len(wanted.failed)+len(wanted.preferred) == 0 {
 		return context.Cause(ctx)

@@ -62,12 +62,12 @@ func choose(t *testing.T, r row, o Options) string {
 func TestChooseTools(t *testing.T) {
 	const ofPCs = "warning: the PCs run their own ffmpeg, not …\nsoftware: the PCs' own ffmpeg (you have 5.1.6)\n"
 	check(t, []row{
-		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\n[ffmpeg=5.1]"},
+		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\nwarning: conda-forge's ffmpeg …\n[ffmpeg=5.1]"},
 		{command: "gmx", want: "software: gromacs 2026.3\n[gromacs]"},
 		{command: "ffmpeg", count: onAll, want: ofPCs + "[]"},
-		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs: add -p ffmpeg=5.1\n[]"},
+		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs: add -p ffmpeg=5.1; conda-forge's ffmpeg …\n[]"},
 		{command: "gmx", count: withOldPC, want: "warning: … gmx, not …\nhint: the PCs may lack gmx: add -p gromacs\n[]"},
-		{command: "if type lame; then lame; fi", want: "hint: no PC has lame: add -p lame\n[]"},
+		{command: "if type lame; then lame; fi", want: "hint: no PC has lame: add -p lame; conda-forge's LAME …\n[]"},
 		{command: "/usr/bin/ffmpeg; gromacs; echo gmx", want: "[]"},
 		{command: "pandoc", want: "warning: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
 		{command: "gmx; ffmpeg", packages: "ffmpeg", want: "software: gromacs 2026.3, ffmpeg 9.0 (you have 5.1.6)\n[gromacs]"},
@@ -116,13 +116,21 @@ func TestChoosePython(t *testing.T) {
 }
 
 func TestChooseR(t *testing.T) {
+	const otherR = "warning: conda-forge's R …\n"
+	staleLock := map[string]string{"renv.lock": `{"R": {"Version": "4.2.2"}, "Packages": {"yaml": {"Version": "2.4", "Repository": "CRAN"},
+		"unused": {"Version": "1.0", "Repository": "CRAN"}}}`}
+	patchedYAML := map[string]string{"../library/yaml/DESCRIPTION": rDescription("yaml", "2.3.7\nRemoteType: local")}
 	check(t, []row{
-		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
+		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n" + otherR + "[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
 		{command: "Rscript fit.R", count: onAll, want: "warning: … Rscript, not …\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
-		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n[r-base==4.2.2 r-data.table r-bit64==1.0]"},
-		{command: "Rscript -e '.libPaths(lib)'", want: "warning: … its own R library, …\nsoftware: …\n[r-base==4.2.2]"},
-		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n[r-base==4.2.2]"},
-		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "warning: cannot tell which package …\nsoftware: …\n[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n" + otherR + "[r-base==4.2.2 r-data.table r-bit64==1.0]"},
+		{command: "Rscript -e '.libPaths(lib)'", want: "warning: … its own R library, …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n" + otherR + "[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(yaml)'", files: staleLock, want: "software: r-base 4.2.2, r-yaml 2.3.7 (renv.lock has 2.4)\n" + otherR + "[r-base==4.2.2 r-yaml==2.3.7]"},
+		{command: "Rscript -e 'library(unused)'", files: staleLock, want: "software: …\n" + otherR + "[r-base==4.2.2 r-unused==1.0]"},
+		{command: "Rscript -e 'yaml::f()'", files: patchedYAML, want: "warning: … your R package yaml (from a local folder or file), …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
+		{command: "Rscript fit.R", files: patchedYAML, count: onAll, want: "warning: … Rscript, not …\nsoftware: …\nwarning: the PCs load their own …: yaml (from …)\nhint: …\n[]"},
+		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "warning: cannot tell which package …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
 	}, choose)
 	check(t, []row{
 		{command: "Rscript -e 'library(noSuch)'", want: "conda-forge cannot provide the R package noSuch; nothing was sent\n… add -p r-base==4.2.2; …"},
@@ -148,9 +156,37 @@ func TestReview(t *testing.T) {
 	})
 }
 
+func TestNamesakesAndProjectFiles(t *testing.T) {
+	const replaced = "software: …\nwarning: the units get public packages in place of yours, which may be other code: "
+	review := func(t *testing.T, r row, o Options) string {
+		must(t, Review(t.Context(), load(t, r.command, r.packages), o))
+		return ""
+	}
+	check(t, []row{
+		{command: "Rscript fit.R", packages: "r-base, r-yaml, r-mass, r-ours", want: replaced + "r-ours (from GitHub)\nhint: …", files: map[string]string{
+			"../library/yaml/DESCRIPTION": rDescription("yaml", "2.3.7\nImports: ours"),
+		}},
+		{command: "runner; python3 -V", packages: "python=3.12, runner, rates", want: replaced + "rates (from a private channel)\nhint: …", files: map[string]string{
+			"../conda/conda-meta/rates-1.0-0.json": `{"channel": "ours"}`, "../venv/lib/python/site-packages/rates-1.0.dist-info/INSTALLER": "conda",
+		}},
+	}, review)
+	for source, want := range map[string]string{"file:///src/numpy": replaced + "numpy (from a folder, …)\nhint: …", "file:///feedstock_root/": "software: …"} {
+		const record = "../venv/lib/python/site-packages/numpy-1.0.dist-info/"
+		files := map[string]string{record + "INSTALLER": "pip", record + "direct_url.json": `{"url": "` + source + `"}`}
+		check(t, []row{{command: "python3 fit.py", packages: "python=3.12, numpy=1.0", files: files, want: want}}, review)
+	}
+	check(t, []row{
+		{command: "python3 fit.py", packages: "python=3.12, numpy=1.0", want: "software: …"},
+		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "warning: requirements.txt gives other versions than …/venv has, …numpy 2.0 (you have 1.0)"},
+	}, func(t *testing.T, r row, o Options) string {
+		o.ProjectFile = "requirements.txt"
+		return review(t, r, o)
+	})
+}
+
 func TestRemedy(t *testing.T) {
 	check(t, []row{
-		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt"},
+		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt; conda-forge's R …"},
 		{command: "/usr/bin/Rscript lib.R", want: "… write Rscript instead, …"},
 		{command: "sort; /usr/bin/ffmpeg"},
 	}, func(t *testing.T, r row, o Options) string {

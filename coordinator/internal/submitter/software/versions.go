@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/notice"
 )
@@ -23,6 +25,10 @@ type ownVersion struct {
 	// isImportable is set for packages of Python and R. Other dependencies are libraries, whose versions would only fill the line.
 	isImportable bool
 	isFromPip    bool
+	// locked is the version in renv's lock file, if that has the package.
+	locked string
+	// origin is set if the package is not from a public index, so that conda-forge's package of that name may be other code.
+	origin string
 }
 
 var nameSeparators = strings.NewReplacer("_", "-", ".", "-")
@@ -35,6 +41,19 @@ func (o ownVersions) of(name string) ownVersion { return o[normalized(name)] }
 func (o ownVersions) add(name, version string) {
 	if version != "" {
 		o[normalized(name)] = ownVersion{version: version, isImportable: strings.HasPrefix(name, "r-")}
+	}
+}
+
+// addR replaces the versions that a conda environment has recorded, because R may load the packages from another library.
+func (o ownVersions) addR(r *rlibrary.Installation) {
+	locked := cmp.Or(r.Locked, &rlibrary.Installation{})
+	o["r-base"] = ownVersion{version: cmp.Or(r.Version, o["r-base"].version), isImportable: true, locked: locked.Version}
+	for name, p := range r.Packages {
+		key := normalized(rlibrary.CondaName(name))
+		if isFromConda := o[key].version == p.Version; isFromConda && p.Origin == rlibrary.LocalBuild { // Not all of those are from CRAN.
+			p.Origin = ""
+		}
+		o[key] = ownVersion{version: p.Version, isImportable: true, locked: locked.Packages[name].Version, origin: p.Origin}
 	}
 }
 
@@ -70,11 +89,22 @@ func (o ownVersions) addDistribution(d pythonenv.Distribution) {
 		known.version = d.Version
 	}
 	isInstaller := slices.Contains([]string{"pip", "setuptools", "wheel"}, d.Name)
-	o[normalized(d.Name)] = ownVersion{known.version, !isInstaller, known.isFromPip || d.IsFromPip && !isInstaller}
+	known.isImportable, known.isFromPip = !isInstaller, known.isFromPip || d.IsFromPip && !isInstaller
+	if d.IsFromURL {
+		known.origin = "a folder, file or repository"
+	}
+	o[normalized(d.Name)] = known
 }
 
-// addChoice adds the dependencies that a venv inherits from its base installation.
+// addChoice adds the dependencies that a venv inherits from its base installation. The discovery has already sent or named the packages
+// that pip has not taken from an index.
 func (o ownVersions) addChoice(c *pythonenv.Choice) {
+	for name, v := range o {
+		if v.isFromPip {
+			v.origin = ""
+			o[name] = v
+		}
+	}
 	for name, version := range c.Unpinned {
 		o.addDistribution(pythonenv.Distribution{Name: name, Version: version})
 	}
@@ -113,15 +143,47 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 			}
 		}
 	}
-	if items := slices.Concat(ofPCs, s.own.describe(names, set.Versions)); len(items) > 0 {
-		s.Notify(notice.Infof("%s: %s", heading, strings.Join(items, ", ")))
+	items := strings.Join(slices.Concat(ofPCs, s.own.describe(names, set.Versions)), ", ")
+	if dir := s.environmentThatDisagrees(); dir != "" {
+		s.warn("%s gives other versions than %s has, unless you pin yours there: %s", s.ProjectFile, dir, items)
+	} else if items != "" {
+		s.Notify(notice.Infof("%s: %s", heading, items))
 	}
+}
+
+// environmentThatDisagrees returns the folder of the active Python environment if a project's file, which the user has not chosen, gives
+// the job another version of a package that it lists.
+func (s *survey) environmentThatDisagrees() string {
+	differs := func(name string) bool {
+		own := s.own.of(name)
+		return own.isImportable && !strings.HasPrefix(name, "r-") && own.differs(s.listed.Versions[name])
+	}
+	active := s.selectedPython()
+	if s.ProjectFile == "" || active == nil || !slices.ContainsFunc(s.listed.Requested, differs) {
+		return ""
+	}
+	return active.Dir
+}
+
+func (s *survey) selectedPython() *pythonenv.Environment {
+	if i := slices.IndexFunc(s.programs, func(p program) bool { return p.python != nil }); i >= 0 {
+		return s.programs[i].python
+	}
+	return nil
 }
 
 func (o ownVersions) describe(names []string, versions map[string]string) (items []string) {
 	for i, name := range names {
-		if own := o.of(name); own.differs(versions[name]) {
-			items = append(items, fmt.Sprintf("%s %s (you have %s)", name, versions[name], own.version))
+		var others []string
+		own := o.of(name)
+		if own.differs(versions[name]) {
+			others = append(others, "you have "+own.version)
+		}
+		if own.locked != "" && own.differs(own.locked) {
+			others = append(others, rlibrary.LockFile+" has "+own.locked)
+		}
+		if len(others) > 0 {
+			items = append(items, fmt.Sprintf("%s %s (%s)", name, versions[name], strings.Join(others, ", ")))
 		} else if i < maxShownEqual {
 			items = append(items, name+" "+versions[name])
 		}
