@@ -28,6 +28,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/tools"
 )
 
 // Options configure a Client.
@@ -36,7 +37,8 @@ type Options struct {
 	Login string
 	// Dial opens connections to the coordinator and the agents; nil means TCP. The client adds TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them.
+	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them. They include gridctl's
+	// warnings about results that are accepted but may be incomplete, so do not discard them lightly.
 	Notify func(message string)
 	// Allow lists folders outside a job's folder, such as a network drive, into which the job's links may lead.
 	Allow []string
@@ -81,6 +83,9 @@ func (c *Client) Close() error { return c.grid.Close() }
 func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{
 		Notify: c.notify, Allow: c.allow, OnEntries: c.noteMissing, Folder: draft.FolderOptions{Answers: c.answers},
+		CountPrograms: func(group string, programs []string) (map[string]tools.Count, error) {
+			return c.grid.CountPrograms(ctx, group, programs)
+		},
 	})
 	if err != nil {
 		return nil, err

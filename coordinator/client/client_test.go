@@ -30,7 +30,7 @@ const emptyModule = "\x00asm\x01\x00\x00\x00\x01\x04\x01\x60\x00\x00\x03\x02\x01
 	"\x07\x13\x02\x06_start\x00\x00\x06memory\x02\x00\x0a\x04\x01\x02\x00\x0b"
 
 // echo prints a unit's argument to standard output and its seed to standard error. The argument "big" needs 128 MiB.
-// An observed unit misses calib.json.
+// An observed unit misses calib.json, and the command "careless" misses a program.
 type echo struct{ *executor.Pool }
 
 func (echo) Prepare(context.Context, *executor.Program) error { return nil }
@@ -39,6 +39,9 @@ func (echo) Run(_ context.Context, p *executor.Program, u *executor.Unit) (execu
 	r := executor.Result{Outcome: record.Outcome{Stdout: []byte(u.Args[0]), Stderr: u.Seed[:]}}
 	if u.Observe {
 		r.Observation = jobs.Observation{Missing: []string{"calib.json"}}.Encode()
+	}
+	if u.Args[0] == "careless" {
+		r.Outcome.Stderr = []byte("sh: 1: pdftotext: not found\n")
 	}
 	if u.Args[0] == "gated" {
 		<-gate

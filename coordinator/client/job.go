@@ -9,6 +9,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
@@ -78,21 +79,32 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 	if err := j.job.Refresh(ctx); err != nil {
 		return p, err
 	}
-	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true}, deliver.Hooks{
-		Notify: j.client.notify, Written: results.UserWritten(), OnMissing: func(m unsent.Missing) { j.client.notify(notice.Warningf("%s", m.Reason)) },
-	})
+	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true}, j.hooks())
 	if err != nil {
 		return p, err
 	}
-	if report.Lacking != nil && len(report.Lacking.Mentioned) > 0 {
-		list, _ := draft.DescribeMissing(report.Lacking.Mentioned)
-		j.client.notify(notice.Warningf("the units did not have %s", list))
+	j.warnOfLacking(report.Lacking)
+	for _, w := range (warnings.Job{}).OfUnits(report.Notices, report.Rows) {
+		j.client.notify(w.Notice)
 	}
 	p.Partial = j.job.Partial()
 	for row := range report.Rows.All() {
 		p.add(row.Status)
 	}
 	return p, report.Undelivered
+}
+
+func (j *Job) hooks() deliver.Hooks {
+	notify := j.client.notify
+	return deliver.Hooks{Notify: notify, Written: results.UserWritten(), OnMissing: func(m unsent.Missing) { notify(notice.Warningf("%s", m.Reason)) }}
+}
+
+// warnOfLacking names the files that only the scripts' text mentions. lacking may be nil.
+func (j *Job) warnOfLacking(lacking *deliver.Lacking) {
+	if lacking != nil && len(lacking.Mentioned) > 0 {
+		list, _ := draft.DescribeMissing(lacking.Mentioned)
+		j.client.notify(notice.Warningf("the units did not have %s", list))
+	}
 }
 
 // Retry reruns the failed units with their original parameters and random seeds, and returns their number.

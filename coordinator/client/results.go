@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"idlegrid/coordinator/internal/submitter/collect"
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -37,12 +38,13 @@ func (j *Job) Stream(ctx context.Context, visit func(Result) error) error {
 }
 
 func (j *Job) visitAll(ctx context.Context, until collect.Until, visit func(Result) error) error {
-	sink := &collect.Visitor{}
-	sink.Visit = func(unit uint64, r *results.Result) error {
-		return visit(Result{Unit: unit, Parameters: byName(sink.Parameters, unit), Failure: r.Failure, Outcome: r.Data()})
+	hooks := j.hooks()
+	hooks.OnUnit = func(unit uint64, p results.Parameters, r *results.Result) error {
+		return visit(Result{Unit: unit, Parameters: byName(p, unit), Failure: r.Failure, Outcome: r.Data()})
 	}
-	result, err := collect.Run(ctx, j.job, sink, collect.Options{Until: until, Notify: j.client.notify})
-	return cmp.Or(err, result.Undelivered, j.job.PartialError())
+	report, err := deliver.Visit(ctx, deliver.Grid{Job: j.job}, until, hooks)
+	j.warnOfLacking(report.Lacking)
+	return cmp.Or(err, report.Undelivered, j.job.PartialError())
 }
 
 func byName(p results.Parameters, unit uint64) map[string]string {

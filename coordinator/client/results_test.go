@@ -3,6 +3,10 @@ package client_test
 import (
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
 	"testing"
 
 	"idlegrid/coordinator/client"
@@ -61,5 +65,33 @@ func TestSlowStreamDoesNotDelayAnother(t *testing.T) {
 	})
 	if err != nil || visits != 1 {
 		t.Errorf("%d visits, %v", visits, err)
+	}
+}
+
+func TestEveryWayToReadResultsWarnsOnce(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux PCs run this job, and observe it")
+	}
+	dir := t.TempDir()
+	for name, text := range map[string]string{"job.yaml": "name: careless\ncommand: careless ${unit}\nunits: 2\n", "calib.json": ""} {
+		check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	messages := make(chan string, 100)
+	c := must(client.Open(t.Context(), client.Options{Login: "login", Notify: func(message string) { messages <- message }}))
+	defer func() { check(c.Close()) }()
+	job, ignore := must(c.Submit(t.Context(), filepath.Join(dir, "job.yaml"))), func(client.Result) error { return nil }
+	must(job.Wait(t.Context()))
+	for name, read := range map[string]func(){
+		"Stream":   func() { check(job.Stream(t.Context(), ignore)) },
+		"Results":  func() { check(job.Results(t.Context(), ignore)) },
+		"Download": func() { must(job.Download(t.Context(), t.TempDir())) },
+	} {
+		var text string
+		for read(); len(messages) > 0; {
+			text += <-messages + "\n"
+		}
+		if strings.Count(text, `could not find the program "pdftotext"`) != 1 || strings.Count(text, "looked for calib.json") != 1 {
+			t.Errorf("%s gave:\n%s", name, text)
+		}
 	}
 }

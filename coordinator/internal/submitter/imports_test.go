@@ -24,6 +24,7 @@ func TestImportRules(t *testing.T) {
 		"reuse":        append([]string{"gridclient"}, upper...),
 		"verify":       append([]string{"gridclient"}, upper...),
 		"local":        append([]string{"gridclient"}, upper...),
+		"warnings":     append([]string{"gridclient", "draft"}, upper...),
 		"offer":        append([]string{"gridclient", "draft"}, upper...),
 		"draft":        append([]string{"gridclient"}, upper...),
 	} {

@@ -34,7 +34,7 @@ def info(text: str, hint: str = "", topic: str = "") -> Notice:
 def notice_of(event: Mapping[str, Any]) -> Notice:
     """Convert a notice event. An older gridctl sends only the formatted message."""
     if "level" in event:
-        return Notice(event["level"], event["text"], event.get("hint", ""))
+        return Notice(event["level"], event["text"], event.get("hint", ""), event.get("topic", ""))
     text, *hints = event["message"].split("\nhint: ")
     if text.startswith("warning: "):
         return warning(text.removeprefix("warning: "), "\n".join(hints))

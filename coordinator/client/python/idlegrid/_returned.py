@@ -18,7 +18,7 @@ from ._jobfolder import Changes
 from ._named import NamedMap
 from ._notice import Notify, warning
 from ._progress import listing
-from ._server import Server
+from ._server import Event, Server
 from ._windows import when_unlocked
 
 # Python, its libraries or Windows may load or run such files without being asked to.
@@ -49,8 +49,12 @@ class Returned:
         path.write_bytes(pickled)
         return path
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput) -> list[str]:
-        """Copy a unit's files into the project's folder, and return their names. submitted is the time of its first call."""
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
+                rewritten: list[str]) -> list[str]:
+        """Copy a unit's files into the project's folder, and return their names.
+
+        submitted is the time of its first call, and rewritten is the result of Unsent.rewritten.
+        """
         if changes.deleted:
             self._notify(warning(f"calls deleted {_listed(changes.deleted)}, but your own files remain"))
         if changes.omitted:
@@ -75,9 +79,11 @@ class Returned:
             return []
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
-        refused = {file["path"]: file["reason"] + "; replace_files=True overwrites it" * file["replaceable"] for file in answer["withheld"]}
+        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, rewritten=rewritten)
+        refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
+        if text := answer.get("warning"):
+            self._notify(warning(text, "if calls read, append to or skip existing files, add your versions to inputs=", topic="overwritten"))
         # gridctl skips a database that was only opened.
         delivered = sorted(name for name in names - refused.keys() if _is_equal(changes.files / name, project / name))
         if repeated := [name for name in delivered if self._is_contested(project / name, submitted) and (project / name).stat().st_size]:
@@ -119,6 +125,12 @@ class Returned:
             when_unlocked(functools.partial(shutil.move, files / name, kept))
         for reason, names in by_reason.items():
             self._notify(warning(f"calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}"))
+
+
+def _remedy_for(withheld: Event, find_input: FindInput) -> str:
+    if not withheld["replaceable"]:
+        return ""
+    return "; replace_files=True overwrites it" + ", but if calls read or append to it, also add it to inputs=" * (not find_input(withheld["path"]))
 
 
 def _rest_of_databases(names: set[str], refused: dict[str, str]) -> dict[str, str]:

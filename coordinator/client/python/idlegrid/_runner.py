@@ -17,14 +17,16 @@ import sys
 import tempfile
 import time
 import traceback
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from ._encode import encode_exception, encode_result
+from ._runner_background import has_other_processes, is_in_linux_sandbox, outlive_other_processes, stop_pool_workers
 from ._runner_files import Workspace
 from ._runner_settings import apply_settings
 from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
-from ._runner_stdout import Capture
+from ._runner_stdout import START_MARK, Capture
 
 CALLS = "calls.pickle"
 PACKAGES = "packages"  # a folder with a zip file of each package from the caller's disk
@@ -187,15 +189,37 @@ def run_unit(unit: Path, positions: int) -> None:
                 printed.flush()
             if ended - first_started >= time_limit or output.tell() + printed.tell() >= MAX_RESULT_BYTES or workspace.is_filling_up():
                 break
-    report = workspace.export(start_folder / CHANGED_FILES, partial.stat().st_size + (start_folder / PRINTED).stat().st_size)
-    (start_folder / REPORT).write_text(json.dumps({**report, "attributes": functions.digests or {}}), encoding="ascii")
+    used_bytes = partial.stat().st_size + (start_folder / PRINTED).stat().st_size
+
+    def export(folder: Path) -> None:
+        report = workspace.export(folder / CHANGED_FILES, used_bytes)
+        (folder / REPORT).write_text(json.dumps({**report, "attributes": functions.digests or {}}), encoding="ascii")
+
+    stamps = workspace.stamps() if is_in_linux_sandbox(start_folder) and has_other_processes() else None
+    export(start_folder)
     partial.rename(start_folder / RESULTS)
+    if sys.stderr and not sys.stderr.closed:
+        sys.stderr.flush()
+    stop_pool_workers()
+    if stamps is not None and outlive_other_processes():
+        os.write(2, (start_folder / PRINTING).read_bytes().removeprefix(START_MARK))  # It belongs to no call.
+        if workspace.stamps() != stamps:
+            _export_again(start_folder, export)
+
+
+def _export_again(start_folder: Path, export: Callable[[Path], None]) -> None:
+    """Replace the first export only when the second is complete, because the sandbox may kill this process."""
+    staging = Path(tempfile.mkdtemp(dir=start_folder))
+    (staging / CHANGES).mkdir()
+    export(staging)
+    for source, target in (start_folder / CHANGED_FILES, staging / "first"), (staging / CHANGED_FILES, start_folder / CHANGED_FILES):
+        if source.exists():
+            source.rename(target)
+    (staging / REPORT).replace(start_folder / REPORT)
 
 
 def main() -> None:
     run_unit(Path(sys.argv[1]), positions=os.dup(1))
-    if sys.stderr and not sys.stderr.closed:
-        sys.stderr.flush()
     os._exit(0)  # A thread that a call has left must not keep the unit running.
 
 

@@ -1,5 +1,6 @@
 """The working directory of a unit's calls, and the changes that they make to it. It travels with each job."""
 
+import contextlib
 import filecmp
 import importlib
 import os
@@ -77,6 +78,14 @@ class Workspace:
         sizes = [(self.folder / name).stat().st_size for name in self._changed()]
         self._next_measurement = started + max(0.2, 20 * (time.monotonic() - started))
         return len(sizes) > MAX_FILES / 4 or sum(sizes) > MAX_BYTES / 4
+
+    def stamps(self) -> dict[Path, tuple[int, ...]]:
+        """Return a value that changes when a file or folder is written, added or removed."""
+        stamps = {}
+        for name in self._entries():
+            with contextlib.suppress(OSError):  # It is a broken link, or a running process has just removed it.
+                stamps[name] = _stamp_of(self.folder / name)
+        return stamps
 
     def export(self, target: Path, used_bytes: int) -> dict[str, list[str]]:
         """Copy the new and changed files into target. Return the other fields of _jobfolder.Changes that concern files."""

@@ -43,8 +43,8 @@ LIMIT_HINT = ("the script continues when there is room. Each round of a loop tak
 ERROR_OUTPUT_LINES = 15
 # A caller who sets a longer timeout expects long calls, whatever the earlier ones took.
 LONG_TIMEOUT_SECONDS = 6 * 3600
-# An agent ends a unit's standard error with this, if the unit has left files in its home folder.
-OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not returned: (.{1,2000})\]\n\Z")
+# An agent may end a unit's standard error with this remark, which gridctl turns into a warning.
+AGENT_REMARK = re.compile(r"\[idlegrid: .{1,5000}\]\n\Z")
 # After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
 MAX_FAILED_UNITS = 4
 # Above this number, backlogs without calls are deleted, together with their measurements.
@@ -324,7 +324,7 @@ class Scheduler:
 
     def _start(self, job: Job, request: str, /, **fields: object) -> None:
         self._jobs.add(job)
-        job.handle = self._server.start(request, lambda event: self._actions.put(lambda: self._handle(job, event)), **fields)
+        job.handle = self._server.start(request, lambda event: self._actions.put(lambda: self._handle(job, event)), python=True, **fields)
 
     def _close(self, job: Job, request: str) -> None:
         job.closed_with, job.reason = request, ""
@@ -436,11 +436,10 @@ class Scheduler:
                 job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
             unit.backlog.record(results.durations)
             job.record(results.durations)
-            output, *omitted = OMISSION.split(read_output(folder / "stderr"))
-            self._progress.output(output)
-            if omitted:
-                self._progress.note(warning(f"calls wrote files outside the current folder, which are not returned: {omitted[0]}",
-                                            topic="omitted"))
+            output, warnings = read_output(folder / "stderr"), event.get("warnings", ())
+            self._progress.output(AGENT_REMARK.sub("", output) if warnings else output)  # An older gridctl gives no warnings.
+            for entry in warnings:
+                self._progress.note(notice_of(entry))
             if len(self._open) <= len(results.outcomes):  # These are the last calls.
                 self._unsent.settle()
             for call, data, printed in finished:
@@ -452,7 +451,8 @@ class Scheduler:
     def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None) -> None:
         """Handle the effects of a unit's calls."""
         function, inputs = calls[0].function, functools.cache(lambda: _inputs_of(calls))
-        delivered = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name))
+        rewritten = self._unsent.rewritten(function)
+        delivered = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name), rewritten)
         self._unsent.files_arrived(delivered)
         if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
             self._progress.note(warning(f"the PCs have other values of {listing(differing)}, because they import your modules afresh",

@@ -35,6 +35,7 @@ class _Work:
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
     unsettled: dict[str, dict[str, str]] = field(default_factory=dict)  # those that a unit may have read unobserved, by name
+    rewritten: set[str] = field(default_factory=set)  # files that a unit has looked for in vain, and then returned
 
     def size(self) -> int:
         return len(self.shared) + len(self.per_call) + len(self.scripts)
@@ -127,6 +128,7 @@ class Unsent:
         if observation and any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
             with self._lock:
                 self._trials[function].add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
+        work.rewritten.update(answer.get("rewritten", ()))
         work.outputs.update(missing["name"] for missing in mentioned if missing not in answer.get("mentioned", ()))
         work.unsettled.update((missing["name"], missing) for missing in answer.get("unsettled", ()))
         # Each call may look for a file of its own, so a function gets one warning for each extension.
@@ -134,6 +136,11 @@ class Unsent:
             _lack_of(m)._replace(is_observed=True): f"{function.name}: *{re.sub('[0-9]', '', Path(m['name']).suffix)}"
             for m in answer.get("observed", ())
         })
+
+    def rewritten(self, function: Function) -> list[str]:
+        """Return the files that a function's observed calls have looked for in vain, and then returned."""
+        with self._lock:
+            return sorted(self._work.get((function.folder, function.name), _Work()).rewritten)
 
     def settle(self) -> None:
         """Warn about the mentioned files that have not turned out to be outputs. Call this when no further results are expected."""

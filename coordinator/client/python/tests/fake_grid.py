@@ -141,7 +141,7 @@ class FakeServer:
             return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "line": line, "message": f"no {missing}"}])
         emit("checked", timeout_seconds=600, cores=1)
 
-    def submit(self, emit, requests, path, allow, cancel_on_exit, unobserved):
+    def submit(self, emit, requests, path, allow, cancel_on_exit, unobserved, python):
         if self.grid.refusals:
             return emit("error", kind=self.grid.refusals.popleft(), message="refused")
         job = FakeJob(shutil.copytree(Path(path).parent, Path(tempfile.mkdtemp(dir=self.grid.folder), "job")))
@@ -151,7 +151,7 @@ class FakeServer:
             self.grid.changed.notify_all()
         self.stream(emit, requests, job)
 
-    def attach(self, emit, requests, job):
+    def attach(self, emit, requests, job, python=False):
         for found in self.grid.jobs:
             if found.keys["name"] == job:
                 return self.stream(emit, requests, found)

@@ -1,7 +1,7 @@
 """Calls run in the real sandbox, which observes the files that they look for."""
 
 import contextlib
-import importlib
+import importlib.util
 import io
 import os
 import shutil
@@ -89,4 +89,39 @@ class Observed(ProjectTest):
 
     def test_files_in_the_home_folder_give_one_warning(self):
         shown = self.warnings_of("def f(name): (Path.home() / name).write_text('x')", "a", "b")
-        self.assertEqual(shown, 'idlegrid: warning: calls wrote files outside the current folder, which are not returned: "~/a"\n')
+        self.assertEqual(shown, 'idlegrid: warning: files of the calls are missing: files outside the working directory are not returned: "~/a"\n')
+
+    def test_a_missing_program_gives_one_warning(self):
+        shown = self.warnings_of("def f(n): os.system(f'no-such-tool > {n}.txt')", 1, 2)
+        self.assertEqual(shown.count('warning: calls could not find the program "no-such-tool"'), 1, shown)
+        self.assertIn("packages=", shown)
+
+    def test_background_processes_of_a_call_may_finish(self):
+        source = "def f(_): os.system('(echo 1; sleep 1.5; echo 2; echo 3 > late.txt) > early.txt && echo printed &')"
+        self.assertEqual(self.warnings_of(source, 1), "printed\n")
+        self.assertEqual([Path(name).read_text() for name in ("early.txt", "late.txt")], ["1\n2\n", "3\n"])
+
+    def test_a_killed_background_process_is_named(self):
+        shown = self.warnings_of("def f(_): os.system('echo 1 > kept.txt; sleep 600 &')", 1, timeout=30)
+        self.assertRegex(shown, '^idlegrid: warning: calls left background processes that were killed, .*"sleep"\n')
+        self.assertEqual(Path("kept.txt").read_text(), "1\n")
+
+    def test_open_pools_and_helpers_are_no_background_processes(self):
+        for statement in [
+            "subprocess.Popen('cat', stdin=subprocess.PIPE)",
+            "multiprocessing.get_context('spawn').Pool(1); kept.apply(abs, [1])",
+            "concurrent.futures.ProcessPoolExecutor(1); kept.submit(abs, 1).result()",
+            *["joblib.Parallel(2)(joblib.delayed(abs)(n) for n in range(2))"] * bool(importlib.util.find_spec("joblib")),
+        ]:
+            with self.subTest(statement):
+                modules = "concurrent.futures, multiprocessing, subprocess" + ", joblib" * ("joblib" in statement)
+                source = f"def f(_):\n    import {modules}\n    kept = {statement}\n    os.kept = kept"
+                self.assertEqual(self.warnings_of(source, 1, cores=2), "")
+
+    def test_an_earlier_result_that_calls_look_for_is_not_lost(self):
+        source = "def f(n):\n    path = Path('tally', f'{n}.txt')\n    path.write_text((path.read_text() if path.exists() else '') + 'x')"
+        shown = self.warnings_of(source, 1, files=["tally/1.txt", "tally/2.txt"])
+        self.assertIn('looked for "tally/1.txt"', shown)
+        self.assertIn("replace_files=True overwrites it, but if calls read or append to it, also add it to inputs=", shown)
+        self.assertIn("which are saved in .idlegrid/_replaced/", self.warnings_of(source, 1, 2, replace_files=True))
+        self.assertEqual([path.read_text() for path in Path().glob(".idlegrid/_replaced/*/tally/*")], ["1", "1"])

@@ -17,7 +17,6 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 )
 
 // delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
@@ -132,39 +131,22 @@ func (d *delivery) afterRelease(command string) string {
 // showReview prints what the user should know about the units beyond their status. It reports whether the failures need a change of
 // the job.
 func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
-	for _, n := range d.Notices.RestartFiles {
-		d.warnOfRestartFiles(n)
-	}
-	d.showMissingPrograms()
-	lacksRPackages := d.showMissingRPackages(ctx)
+	d.showUnitWarnings(ctx)
 	if d.FailuresWithoutOutput > 0 {
 		d.warnf("the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
 		if d.job.Ended() == "" {
 			d.hint("its PCs may be off, so try to fetch it later: " + d.continueCommand())
 		}
 	}
-	if o := d.Notices.Omissions; o.Units > 0 {
-		d.notify(notice.Warningf("files are missing from the results of %s, such as unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message)).
-			WithHint(omissionHint))
-	} else if !d.options.Temporary && len(d.Notices.MissingPrograms) == 0 && allSame(d.Rows) {
-		d.notify(notice.Warningf("all units gave the same result").
-			WithHint("units differ only through placeholders such as ${unit} or ${file}"))
-	}
 	if allQuiet := d.hintAtSuccessCodes(); (d.loaded == nil && d.claim == nil) || len(d.FailureTail) == 0 {
 		return allQuiet
 	}
-	if lacksRPackages && len(rlibrary.MissingIn(d.FailureTail)) > 0 {
+	if len(d.Notices.MissingRPackages) > 0 && len(rlibrary.MissingIn(d.FailureTail)) > 0 {
 		return true
 	}
 	advice := d.failureAdvice(ctx)
 	d.hint(d.adviceText(advice))
 	return advice.Cause != ""
-}
-
-// allSame reports whether several units all succeeded with the same result. Most users have then forgotten to tell them apart.
-func allSame(rows *results.Rows) bool {
-	first := rows.At(0).Digest
-	return rows.Len() > 1 && !rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted || r.Digest != first })
 }
 
 // showVerification prints a verification, which is nil if none has ended. It returns the error for the user.
@@ -211,7 +193,7 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 		if d.isDocument() {
 			c.Outcome.Stdout = nil
 		}
-		err = errors.Join(err, d.printOutput(c.Result, logsOptions{}), d.showMissingProgramsOf("the combine step", c.Result))
+		err = errors.Join(err, d.printOutput(c.Result, logsOptions{}), d.showRunWarnings("the combine step", c.Result))
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.options.combine == "" && ctx.Err() == nil:

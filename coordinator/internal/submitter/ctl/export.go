@@ -2,12 +2,15 @@ package ctl
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -99,6 +102,7 @@ func (d *delivery) showCollected(c results.Collected) {
 	if more := len(c.Withheld) - maxListed; more > 0 {
 		d.say("and %d more", more)
 	}
+	d.showOverwritten(c.Unsent)
 	if len(c.Repeated) > 0 {
 		d.notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
 			count(len(c.Repeated), "file"), c.Repeated[0]).
@@ -115,6 +119,26 @@ func (d *delivery) showCollected(c results.Collected) {
 	}
 }
 
+// showOverwritten prints the remedy for a script that reads the files which its results overwrite. explainExport has the other remedy.
+func (d *delivery) showOverwritten(u results.Unsent) {
+	if len(d.Overwritten) == 0 {
+		return
+	}
+	steps, caveat := d.remedyFor(d.Overwritten), fmt.Sprintf(" (%s can then read them)", sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
+	if steps == "" {
+		steps, caveat = "add them to the inputs", " (they look private, and a PC can return any name)"
+	}
+	if u.BackupFolder != "" {
+		steps = "restore them, " + steps
+	}
+	hint := fmt.Sprintf("if your script reads, appends to or skips existing files, %s%s, and run it again with --replace", steps, caveat)
+	if warning := warnings.OfUnsent(u, d.options.Collect); warning.Text != "" {
+		d.notify(warning.WithHint(hint))
+	} else {
+		d.hint(hint)
+	}
+}
+
 // explainExport adds a hint to the error of an export.
 func (d *delivery) explainExport(err error) error {
 	if !errors.Is(err, deliver.ErrWithheld) {
@@ -127,16 +151,20 @@ func (d *delivery) explainExport(err error) error {
 	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", count(len(withheld), "file"), d.options.Collect, d.Dir)
 	replacing := d.options
 	replacing.Replace = true
+	var condition string
+	if len(d.Overwritten) > 0 {
+		condition = ", if your script only writes them"
+	}
 	switch {
 	case d.awaitsReplace():
-		return jobs.WithHint(err, "to overwrite the existing files: %s --replace", d.continueCommand())
+		return jobs.WithHint(err, "to overwrite the existing files%s: %s --replace", condition, d.continueCommand())
 	case !d.hasReplaceable():
 		return jobs.WithHint(err, "copy the files that you want from there; if units clash, give each one's files their own names")
 	case !d.Complete():
 		return jobs.WithHint(err, "--replace overwrites files only with complete results; gridctl results accepts incomplete ones "+
 			"with --partial and, if the job has verify, --verify=false")
 	case d.job == nil:
-		return jobs.WithHint(err, "pass --replace to overwrite the existing files")
+		return jobs.WithHint(err, "pass --replace to overwrite the existing files%s", condition)
 	}
-	return jobs.WithHint(err, "to overwrite the existing files: %s", replacing.fetchCommand(d.job))
+	return jobs.WithHint(err, "to overwrite the existing files%s: %s", condition, replacing.fetchCommand(d.job))
 }

@@ -180,7 +180,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		}
 	}
 	a.warnOfLacking(j.loadedJob, o, r)
-	if err := a.showMissingProgramsOf(fmt.Sprint("unit ", o.unit), r); err != nil {
+	if err := a.showRunWarnings(fmt.Sprint("unit ", o.unit), r); err != nil {
 		return err
 	}
 	if o.interrupt > 0 {

@@ -68,7 +68,7 @@ func (a *app) showOneStatus(ctx context.Context, s job.Status) error {
 	a.note(s)
 	a.noteTiming(s, unitValues(ctx, s.Of))
 	if s.Accepted > 0 {
-		a.warnOfSampledOmission(ctx, s.Of)
+		a.showSampledWarnings(ctx, s.Of)
 	}
 	views := statusViews(ctx, []job.Status{s})
 	d := a.statusData(views)

@@ -159,7 +159,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 			if advice := loaded.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)
 			}
-			if a.noteOlderAgents(m, g.Members()); o.results.Collect != "" {
+			if o.results.Collect != "" {
 				a.noteUnreportedEffects(m, g.Members())
 			}
 			a.recordSubmission(id, m, o.results, loaded)

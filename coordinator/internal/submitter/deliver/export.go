@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
@@ -25,6 +26,8 @@ type Exported struct {
 	TableChanges *results.Changes
 	TableKept    bool
 	Collected    *results.Collected // nil if no collection was made
+	// Overwritten has the inputs that the job needs if its script reads the files that its results overwrite; see results.Unsent.
+	Overwritten []unsent.Missing
 }
 
 // ErrWithheld means that some files of the units were not collected, and that nothing else has failed; see Exported.Collected.
@@ -79,8 +82,13 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
 		options.Submitted = time.Time{}
 	}
+	review := &unsent.Review{Dir: "."}
 	if d.reviewer != nil {
-		options.Marks, options.Folders = d.reviewer.review.Marks, d.reviewer.review.Folders
+		review = d.reviewer.review
+	}
+	options.Marks, options.Folders = review.Marks, review.Folders
+	if results.Resolved(review.Dir) == results.Resolved(o.Collect) { // A direct run would not see the files of another folder either.
+		options.Unsent = &results.UnsentOptions{Rewritten: review.Rewritten(), BackupFolder: results.NewBackupFolder()}
 	}
 	if o.Temporary {
 		options.Temporary = true
@@ -96,6 +104,9 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	}
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
+	if d.Overwritten = review.AsInputs(collected.Unsent.AtRisk); len(d.Overwritten) == 0 && !options.Replace {
+		d.Overwritten = review.AsInputs(collected.Unsent.Files)
+	}
 	// The record only labels files in a later question, so the delivery does not depend on it.
 	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))

@@ -152,6 +152,7 @@ func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err e
 	for _, warning := range gridclient.GroupWarnings(s.group) {
 		o.Notify(notice.Warningf("%s", warning))
 	}
+	warnOfOlderAgents(final.Manifest, s.client.Members(), o.Notify)
 	err = o.Upload(final.ID(), final.Manifest, func() (err error) {
 		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
 		return err

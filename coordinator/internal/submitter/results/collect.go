@@ -35,6 +35,8 @@ type CollectOptions struct {
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
 	// Replace keeps an input that the user has changed. A file that is older than Submitted counts as an earlier result instead.
 	Submitted time.Time
+	// Unsent is nil unless the target is the job's folder. Without IsInput, every file there counts as unsent.
+	Unsent *UnsentOptions
 	// Protection limits Replace.
 	Protection Protection
 	// OnDelivered receives each path that counts for Collected.Files. It is optional.
@@ -54,6 +56,8 @@ type Collected struct {
 	Withheld []Withheld
 	Removed  int      // stale files
 	Stale    []string // files of an earlier Collect that are still in the target, and that this one did not deliver
+
+	Unsent Unsent
 
 	Repeated  []string // files that several units wrote with the same contents; at home they may all append to one
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
@@ -164,19 +168,30 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	if reason, replaceable, err = c.checkDatabase(file); file.isTrace || reason != "" || err != nil {
 		return reason, replaceable, err
 	}
+	return c.write(file, existing, difference)
+}
+
+// write is the end of deliver. existing is the target's different file at that path, or nil.
+func (c *collection) write(file *unitFile, existing fs.FileInfo, difference string) (reason string, replaceable bool, err error) {
+	var isAtRisk bool
 	if existing != nil {
-		if file.overwrote, err = c.isUsersFile(file); err != nil {
-			return "", false, err
-		}
-		if changed, err := c.isChangedInput(file, existing); changed || err != nil {
+		old, err := c.examine(file, existing)
+		if old.isChangedInput || err != nil {
 			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, err
 		}
+		file.overwrote = old.isUsers
+		isAtRisk = c.options.Unsent != nil && difference == otherContent && !old.isInput && c.noteUnsent(file.path)
 		if !c.options.Replace {
 			return difference, true, nil
 		}
 	}
 	if changed, err := c.findProtected(file); changed != "" || err != nil {
 		return fmt.Sprintf("%.200q has changed here since the job was submitted", changed), true, err
+	}
+	if isAtRisk {
+		if err := c.backUp(file.path, existing); err != nil {
+			return "", false, err
+		}
 	}
 	if file.written, err = c.target.write(file.path, c.from.content(file), file.executable, existing); err != nil {
 		return "", false, err
@@ -187,29 +202,32 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	return "", false, nil
 }
 
-// isUsersFile reports whether the existing file at a result's path is anything but an unchanged file that Collect has created.
-func (c *collection) isUsersFile(file *unitFile) (bool, error) {
-	old := c.findEarlier(file.key)
-	if old == nil {
-		return true, nil
-	}
-	digest, err := digestOf(c.target.root.Open, file.path)
-	return digest != old.digest, err
+// existingFile describes the target's file at a result's path.
+type existingFile struct {
+	isUsers        bool // it is anything but an unchanged file that Collect has created
+	isInput        bool
+	isChangedInput bool // the user has changed it since the units got their copy
 }
 
-// isChangedInput reports whether the user has changed the input at a result's path since the units got their copy.
-func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool, error) {
-	if !file.overwrote || c.options.IsInput == nil || existing.ModTime().Before(c.options.Submitted) {
-		return false, nil
-	}
+func (c *collection) examine(file *unitFile, info fs.FileInfo) (e existingFile, _ error) {
 	digest, err := digestOf(c.target.root.Open, file.path)
-	_, certain := c.options.IsInput(file.path, digest) // It is uncertain if an input has this path, but another content.
-	return !certain, err
+	if err != nil {
+		return e, err
+	}
+	earlier := c.findEarlier(file.key)
+	if e.isUsers = earlier == nil || digest != earlier.digest; c.options.IsInput == nil {
+		return e, nil
+	}
+	var certain bool // It is uncertain if an input has this path, but another content.
+	e.isInput, certain = c.options.IsInput(file.path, digest)
+	e.isChangedInput = e.isUsers && !certain && !info.ModTime().Before(c.options.Submitted)
+	return e, nil
 }
+
+const otherContent = "a file with other content is already there"
 
 // differenceTo describes how the target's file at a path, which may be nil, differs from a unit's. It returns "" if it does not.
 func (c *collection) differenceTo(file *unitFile, existing fs.FileInfo) (string, error) {
-	const otherContent = "a file with other content is already there"
 	if existing == nil {
 		return "it is not there", nil
 	}

@@ -78,8 +78,6 @@ func (c *collector) has(want string) {
 
 func (c *collector) write(name, text string) { writeText(c.T, filepath.Join(c.target, name), text) }
 
-const otherContent = "a file with other content is already there"
-
 func TestCollectDeliversAllThatDoesNotClash(t *testing.T) {
 	c := newCollector(t)
 	c.options.Except = []string{"skipped"}

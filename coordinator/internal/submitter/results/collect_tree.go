@@ -15,27 +15,26 @@ import (
 
 // CollectTree copies the files below the folder from into dir, under the rules of Collect. dir counts as a project's folder, whose
 // hidden names are protected, wherever it is. scratch is an empty folder for a temporary copy.
-func CollectTree(from, dir, scratch string, replace bool) (_ []Withheld, err error) {
+func CollectTree(from, dir, scratch string, o CollectOptions) (c Collected, err error) {
 	folder, err := Open(scratch, Job{Name: "tree", Units: 1, Local: true})
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
 	if err := folder.putTree(from); err != nil {
-		return nil, fmt.Errorf("read the files in %s: %w", from, err)
+		return c, fmt.Errorf("read the files in %s: %w", from, err)
 	}
 	withheld, err := folder.protectedInProject(dir)
 	if err != nil {
-		return nil, fmt.Errorf("collect the results into %s: %w", dir, err)
+		return c, fmt.Errorf("collect the results into %s: %w", dir, err)
 	}
-	options := CollectOptions{Replace: replace}
 	for _, file := range withheld {
-		options.Except = append(options.Except, file.Path)
+		o.Except = append(o.Except, file.Path)
 	}
-	collected, err := folder.Collect(dir, options)
-	withheld = append(withheld, collected.Withheld...)
-	slices.SortFunc(withheld, func(a, b Withheld) int { return strings.Compare(a.Path, b.Path) })
-	return withheld, err
+	c, err = folder.Collect(dir, o)
+	c.Withheld = append(c.Withheld, withheld...)
+	slices.SortFunc(c.Withheld, func(a, b Withheld) int { return strings.Compare(a.Path, b.Path) })
+	return c, err
 }
 
 // putTree stores the files below a folder as the result of unit 0.

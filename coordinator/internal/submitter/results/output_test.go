@@ -15,10 +15,13 @@ func TestNotices(t *testing.T) {
 	f := open(t, t.TempDir(), squares)
 	for unit, status := range []ledger.Status{ledger.Failed, ledger.Accepted, ledger.Accepted} {
 		stderr := strings.Repeat("log\n", maxStderrTail) + jobs.RestartLine(status.String()) + jobs.OmissionLine(fmt.Sprint("file ", unit))
+		if unit != 2 {
+			stderr = strings.TrimSuffix(stderr, "]\n") + "; " + jobs.KilledProcesses + "sort]\n"
+		}
 		put(t, f, uint64(unit), Result{Status: status, Outcome: record.Outcome{Stderr: []byte(stderr)}})
 	}
 	put(t, f, 3, Result{Status: ledger.Accepted})
-	want := Notices{Omissions: Notice{2, 1, "file 1"}, RestartFiles: []Notice{{1, 0, "failed"}, {2, 1, "accepted"}}}
+	want := Notices{Omissions: Notice{2, 1, "file 1"}, Killed: Notice{2, 0, "sort"}, RestartFiles: []Notice{{1, 0, "failed"}, {2, 1, "accepted"}}}
 	if got, err := f.Notices(); !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -64,7 +64,8 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 	if err != nil {
 		return err
 	}
-	messages := messagesIn(stderr)
+	messages := messagesIn(r.Status, stderr)
+	messages.omission = "" // The user has not asked for the units' files.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if delete(s.messages, unit); !messages.isEmpty() {
@@ -79,7 +80,7 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 	return err
 }
 
-// Notices returns the messages about the restart files and missing programs of the accepted units.
+// Notices returns the messages about the accepted units, except for their omissions.
 func (s *Spool) Notices(rows *Rows) (n Notices) {
 	for row := range rows.All() {
 		if s.has(row) {

@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
@@ -39,8 +40,7 @@ func (h *handle) answer() (any, error) {
 		}
 		return describeEvent{start, sent.Describe(j)}, err
 	default:
-		withheld, err := h.collect()
-		return collectEvent{start, withheld}, err
+		return h.collect(start)
 	}
 }
 
@@ -117,7 +117,7 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned}
 	review.Add(unit.Subject, unit.Observation, unit.Written)
 	observed, complete := review.Observed(false)
-	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned, complete == 0}, nil
+	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned, complete == 0, review.Rewritten()}, nil
 }
 
 // withValues gives the client's variables the values that they had when it started this process.
@@ -129,18 +129,20 @@ func withValues(names []string) unsent.Environment {
 	return env
 }
 
-func (h *handle) collect() ([]withheldFile, error) {
+func (h *handle) collect(start header) (collectEvent, error) {
 	scratch, err := os.MkdirTemp(h.server.temp, "collect-")
 	if err != nil {
-		return nil, err
+		return collectEvent{}, err
 	}
-	withheld, err := results.CollectTree(h.Path, h.Into, scratch, h.Replace)
-	files := make([]withheldFile, len(withheld))
-	for i, file := range withheld {
-		files[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
+	collected, err := results.CollectTree(h.Path, h.Into, scratch, results.CollectOptions{
+		Replace: h.Replace, Unsent: &results.UnsentOptions{Rewritten: h.Rewritten, BackupFolder: h.server.backups},
+	})
+	e := collectEvent{start, make([]withheldFile, len(collected.Withheld)), warnings.OfUnsent(collected.Unsent, "").Text}
+	for i, file := range collected.Withheld {
+		e.Withheld[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
 	}
 	if err == nil {
-		err = h.server.rememberOutputs(os.DirFS(h.Path), h.Into, files)
+		err = h.server.rememberOutputs(os.DirFS(h.Path), h.Into, e.Withheld)
 	}
-	return files, errors.Join(err, os.RemoveAll(scratch))
+	return e, errors.Join(err, os.RemoveAll(scratch))
 }

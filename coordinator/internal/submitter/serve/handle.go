@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
@@ -185,14 +186,24 @@ func (h *handle) sendTiming(n timing.Notice) {
 // sink returns the sink that writes each unit into the folder and reports it.
 func (h *handle) sink(folder *results.Folder) collect.Sink {
 	return &collect.Visitor{Folder: folder, Visit: func(unit uint64, r *results.Result) error {
-		h.sendResult(folder, unit, r)
-		return nil
+		return h.sendResult(folder, unit, r)
 	}}
 }
 
 // sendResult reports a unit that is in the folder.
-func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Result) {
+func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Result) error {
 	e := resultEvent{header: header{"result", h.ID}, Unit: unit, Status: ledger.Accepted.String(), Folder: folder.UnitDir(unit), Observation: r.Observation}
+	notices, err := folder.UnitNotices(unit, r.Status)
+	if err != nil {
+		return err
+	}
+	var job warnings.Job
+	if h.Python {
+		job.Caller = warnings.Python
+	}
+	for _, w := range job.Of(notices) {
+		e.Warnings = append(e.Warnings, unitWarning{noticeParts{w.Kind, w.Text, w.Hint}, w.Topic})
+	}
 	if r.Status == ledger.Accepted {
 		h.accepted.Add(1)
 	} else {
@@ -204,4 +215,5 @@ func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Resu
 		}
 	}
 	h.server.out.send(e)
+	return nil
 }

@@ -51,9 +51,11 @@ type request struct {
 	Allow        []string `json:"allow"`
 	CancelOnExit bool     `json:"cancel_on_exit"`
 	Unobserved   bool     `json:"unobserved"`
+	Python       bool     `json:"python"`
 	Job          string   `json:"job"`
 	Into         string   `json:"into"`
 	Replace      bool     `json:"replace"`
+	Rewritten    []string `json:"rewritten"`
 }
 
 // fileRequests returns the requests about the user's files, which older servers lack.
@@ -204,6 +206,12 @@ type resultEvent struct {
 	Stopped     bool                 `json:"stopped,omitempty"`
 	Folder      string               `json:"folder"`
 	Observation string               `json:"observation,omitempty"`
+	Warnings    []unitWarning        `json:"warnings,omitempty"`
+}
+
+type unitWarning struct {
+	noticeParts
+	Topic string `json:"topic"`
 }
 
 type doneEvent struct {
@@ -229,6 +237,7 @@ type reviewEvent struct {
 	Unsettled []unsent.Missing `json:"unsettled,omitempty"`
 	Mentioned []unsent.Missing `json:"mentioned,omitempty"`
 	Partial   bool             `json:"partial,omitempty"`
+	Rewritten []string         `json:"rewritten,omitempty"`
 }
 
 type describeEvent struct {
@@ -257,6 +266,7 @@ type offerEvent struct {
 type collectEvent struct {
 	header
 	Withheld []withheldFile `json:"withheld"`
+	Warning  string         `json:"warning,omitempty"`
 }
 
 type withheldFile struct {

@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tempdir"
@@ -57,6 +58,7 @@ type server struct {
 	warn      func(error)
 	answers   offer.Answers
 	temp      string        // has the scratch folder and the handles' results folders
+	backups   string        // see results.UnsentOptions.BackupFolder
 	checkPool chan struct{} // asks for a count of the cores
 	work      sync.WaitGroup
 
@@ -71,7 +73,7 @@ type server struct {
 func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
-		handles: map[string]*handle{}, outputs: map[string][]string{},
+		handles: map[string]*handle{}, outputs: map[string][]string{}, backups: results.NewBackupFolder(),
 	}
 	defer s.out.close()
 	if s.backend, err = o.Open(ctx); err != nil {

@@ -3,6 +3,7 @@ package unsent
 import (
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,8 +11,12 @@ import (
 	"idlegrid/jobs"
 )
 
-// maxWritten bounds Review.Written, apart from the files that settle a mention.
-const maxWritten = 1000
+const (
+	// maxWritten bounds Review.Written, apart from the files that settle a mention.
+	maxWritten = 1000
+	// maxNamedInputs bounds the result of AsInputs.
+	maxNamedInputs = 3
+)
 
 // Review compares what a job's units did with the job's folder. It only describes: a file is never sent because a PC named it. It
 // can be stored as JSON between two downloads, and is not safe for concurrent use.
@@ -53,6 +58,7 @@ func (r *Review) Add(subject, observation string, files []string) []Missing {
 	if !ok {
 		return nil
 	}
+	o.Rewritten = slices.DeleteFunc(slices.Concat(o.Rewritten, o.Missing), func(name string) bool { return !slices.Contains(files, name) })
 	if o.Partial {
 		o = withoutOutputs(o, files)
 	}
@@ -72,6 +78,32 @@ func withoutOutputs(o jobs.Observation, returned []string) jobs.Observation {
 	o.Missing = slices.Concat(o.Missing[:opened], slices.DeleteFunc(o.Missing[opened:], isReturned))
 	o.Unwritable = slices.DeleteFunc(o.Unwritable, isReturned)
 	return o
+}
+
+// Rewritten returns the files that observed units have looked for in vain, and then returned.
+func (r *Review) Rewritten() (names []string) {
+	for _, encoded := range r.Observations {
+		o, _ := jobs.DecodeObservation(encoded) // An invalid one is empty.
+		names = append(names, o.Rewritten...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for many files of one
+// kind, except in the top folder, where it would cover too much. If that leaves too many, the result is the whole folder.
+func (r *Review) AsInputs(files []string) (inputs []Missing) {
+	names := files
+	if len(files) > maxNamedInputs {
+		names = slices.Sorted(maps.Keys(PatternsOf(files)))
+		if len(names) > maxNamedInputs || slices.ContainsFunc(names, func(glob string) bool { return path.Dir(glob) == "." }) {
+			return []Missing{{Kind: File, Name: "."}}
+		}
+	}
+	for _, name := range names {
+		inputs = append(inputs, r.observedFile(name, ""))
+	}
+	return inputs
 }
 
 // Continue takes over the results that an earlier review of the same job has seen.

@@ -142,3 +142,33 @@ func FuzzObservation(f *testing.F) {
 		}
 	})
 }
+
+func TestRewrittenHasOnlyReturnedFiles(t *testing.T) {
+	r := &Review{Dir: t.TempDir()}
+	r.Add("unit 0", `{"missing": ["read.csv", "settings.json"], "opened": 2, "rewritten": ["checked.png", "scratch.txt"]}`, []string{"read.csv", "checked.png"})
+	r.Add("unit 1", `{"missing": ["late.txt"], "partial": true}`, []string{"late.txt", "settings.json"})
+	if got := strings.Join(r.Rewritten(), " "); got != "checked.png late.txt read.csv" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestAsInputsNamesFewFilesAndNoPrivateOne(t *testing.T) {
+	for files, want := range map[string]string{
+		"a.txt out/a.csv":                         "a.txt out/a.csv",
+		"out/a.csv out/b.csv out/c.csv out/d.csv": "out/*.csv",
+		"a.csv b.csv c.csv d.csv":                 ".",
+		"a/x.csv b/x.csv c/x.csv d/x.csv":         ".",
+		"token.json a.txt":                        "a.txt",
+		"o/token.json o/a.json o/b.json o/c.json": "",
+	} {
+		var names []string
+		for _, m := range (&Review{Dir: newFolder(t, files)}).AsInputs(strings.Fields(files)) {
+			if m.Kind == File {
+				names = append(names, m.Name)
+			}
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("%s: got %q", files, got)
+		}
+	}
+}

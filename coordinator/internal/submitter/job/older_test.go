@@ -1,4 +1,4 @@
-package ctl
+package job
 
 import (
 	"strings"
@@ -6,9 +6,10 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
-func TestNoteOlderAgents(t *testing.T) {
+func TestWarnOfOlderAgents(t *testing.T) {
 	mixed := []peer.Member{{Role: peer.Agent}, {Role: peer.Agent, Revision: peer.Revision}, {Role: peer.Coordinator}}
 	for name, c := range map[string]struct {
 		job     manifest.Manifest
@@ -21,7 +22,7 @@ func TestNoteOlderAgents(t *testing.T) {
 		"native":   {manifest.Manifest{Runtime: manifest.RuntimeNative}, mixed, ""},
 	} {
 		var stderr strings.Builder
-		(&app{stderr: &stderr}).noteOlderAgents(&c.job, c.members)
+		warnOfOlderAgents(&c.job, c.members, func(n notice.Notice) { stderr.WriteString(n.String()) })
 		if got, _, _ := strings.Cut(stderr.String(), " may run"); got != c.want {
 			t.Errorf("%s: got %q", name, stderr.String())
 		}

@@ -1,0 +1,111 @@
+package results
+
+import (
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/rlibrary"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+// maxRestartNotices bounds the different messages about restart files, which may name each unit's own file.
+const maxRestartNotices = 3
+
+// Notice summarizes a message in the standard error of units.
+type Notice struct {
+	Units     int
+	FirstUnit uint64
+	Message   string // of that unit; untrusted
+}
+
+// Notices are the messages about some units. Package warnings describes them.
+type Notices struct {
+	// Omissions covers the accepted units whose results lack files that the submitter probably expects.
+	Omissions Notice
+	// Killed covers the units whose background processes were killed. Its Message lists their programs.
+	Killed Notice
+	// RestartFiles covers the units that resumed from their restart files, or could not use them.
+	RestartFiles []Notice
+	// MissingPrograms covers the units that called a program which their PC lacks. Each Message is a program's name.
+	MissingPrograms []Notice
+	// MissingRPackages is the same for the packages that R could not load.
+	MissingRPackages []Notice
+}
+
+// Notices reads the messages of the accepted and failed units.
+func (f *Folder) Notices() (n Notices, err error) {
+	for row := range f.Rows().All() {
+		if row.Status != ledger.Accepted && row.Status != ledger.Failed {
+			continue
+		}
+		stderr, err := f.readStderr(row.Unit, maxStderr)
+		if err != nil {
+			return n, err
+		}
+		n.add(row.Unit, messagesIn(row.Status, stderr))
+	}
+	return n, nil
+}
+
+// UnitNotices reads the messages of one unit.
+func (f *Folder) UnitNotices(unit uint64, status ledger.Status) (Notices, error) {
+	stderr, err := f.readStderr(unit, maxStderr)
+	return NoticesOf(unit, status, stderr), err
+}
+
+// NoticesOf returns the messages of one unit.
+func NoticesOf(unit uint64, status ledger.Status, stderr []byte) (n Notices) {
+	n.add(unit, messagesIn(status, stderr))
+	return n
+}
+
+// unitMessages are one unit's contribution to Notices.
+type unitMessages struct {
+	omission, killed                                string
+	restartFiles, missingPrograms, missingRPackages []string
+}
+
+func messagesIn(status ledger.Status, stderr []byte) unitMessages {
+	omission, killed, _ := strings.Cut(jobs.OmissionIn(tailOf(stderr)), jobs.KilledProcesses)
+	if status == ledger.Failed { // Its failure names the missing file.
+		omission = ""
+	}
+	return unitMessages{
+		strings.TrimSuffix(omission, "; "), killed, jobs.RestartMessagesIn(tailOf(stderr)), MissingPrograms(stderr), rlibrary.MissingIn(stderr),
+	}
+}
+
+func (m unitMessages) isEmpty() bool {
+	return len(m.omission)+len(m.killed)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
+}
+
+func (n *Notices) add(unit uint64, m unitMessages) {
+	n.Omissions.count(unit, m.omission)
+	n.Killed.count(unit, m.killed)
+	n.RestartFiles = countMessages(n.RestartFiles, unit, m.restartFiles, maxRestartNotices)
+	n.MissingPrograms = countMessages(n.MissingPrograms, unit, m.missingPrograms, maxMissingPrograms)
+	n.MissingRPackages = countMessages(n.MissingRPackages, unit, m.missingRPackages, maxMissingPrograms)
+}
+
+// count adds a unit, unless its message is empty.
+func (n *Notice) count(unit uint64, message string) {
+	if message == "" {
+		return
+	}
+	if n.Units++; n.Units == 1 {
+		n.FirstUnit, n.Message = unit, message
+	}
+}
+
+// countMessages adds a unit's messages to a list of at most limit notices.
+func countMessages(notices []Notice, unit uint64, messages []string, limit int) []Notice {
+	for _, message := range messages {
+		if i := slices.IndexFunc(notices, func(known Notice) bool { return known.Message == message }); i >= 0 {
+			notices[i].Units++
+		} else if len(notices) < limit {
+			notices = append(notices, Notice{Units: 1, FirstUnit: unit, Message: message})
+		}
+	}
+	return notices
+}

@@ -1,0 +1,186 @@
+// Package warnings has the warnings about a job's results that are accepted, but may be incomplete. gridctl, the Go client and the
+// Python package all get their texts from here; only the remedies depend on the Caller. Package results finds the evidence in the
+// units' standard error, and package unsent covers the files that units lacked.
+package warnings
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/rlibrary"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
+	"idlegrid/jobs/tools"
+)
+
+// Caller is the way in which the user has written a job.
+type Caller int
+
+// The callers.
+const (
+	JobFile Caller = iota
+	OneLine        // gridctl parallel
+	Python         // The units run calls of the user's functions, so their numbers mean nothing to the user.
+)
+
+// Job describes the job that the warnings are about. The zero value is a job.yaml without reuse.
+type Job struct {
+	Caller Caller
+	Reuses bool
+	// RemedyForR is optional. It returns the exact change that gives the job some R packages, or "".
+	RemedyForR func(packages []string) string
+}
+
+// Warning is a warning with its remedy. Of several missing programs or packages, only the last has the remedy, which covers all.
+type Warning struct {
+	notice.Notice
+	// Topic is equal for the warnings that only repeat each other, such as those of two units about one missing program.
+	Topic string
+}
+
+// OfUnits returns the warnings about the units of a whole delivery.
+func (j Job) OfUnits(n results.Notices, rows *results.Rows) []Warning {
+	all := j.Of(n)
+	if j.Caller == JobFile && n.Omissions.Units+len(n.MissingPrograms) == 0 && allSame(rows) {
+		all = append(all, warningf("same", "all units gave the same result").withHint("units differ only through placeholders such as ${unit} or ${file}"))
+	}
+	return all
+}
+
+// allSame reports whether several units all succeeded with the same result. Most users have then forgotten to tell them apart.
+func allSame(rows *results.Rows) bool {
+	return rows.Len() > 1 && !rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted || r.Digest != rows.At(0).Digest })
+}
+
+// Of returns the warnings about the messages of any number of units.
+func (j Job) Of(n results.Notices) (all []Warning) {
+	for _, restart := range n.RestartFiles {
+		all = append(all, warningf("restart_files", "restart_files: %s: %s", j.subject(restart), restart.Message))
+	}
+	all = append(all, j.missingPrograms(n.MissingPrograms, j.subject)...)
+	all = append(all, j.missingRPackages(n.MissingRPackages)...)
+	if k := n.Killed; k.Units > 0 {
+		all = append(all, warningf("killed", "%s left background processes that were killed, so results may be incomplete: %s", j.subject(k), k.Message).
+			withHint("make your code wait for them, or stop them before it ends"))
+	}
+	if o := n.Omissions; o.Units > 0 {
+		all = append(all, j.omission(o))
+	}
+	return all
+}
+
+// OfRun returns the warnings about a single run, such as that of a combine step, whose standard error the user sees. They leave out
+// the agent's own messages, which are part of that.
+func (j Job) OfRun(subject string, stderr []byte) []Warning {
+	var missing []results.Notice
+	for _, name := range results.MissingPrograms(stderr) {
+		missing = append(missing, results.Notice{Message: name})
+	}
+	return j.missingPrograms(missing, func(results.Notice) string { return subject })
+}
+
+// OfUnsent returns the warning about the user's files that units have looked for, and that their results overwrite. Its text is empty
+// if there are none. The caller adds the remedy. dir is the folder into which the results were collected.
+func OfUnsent(u results.Unsent, dir string) Warning {
+	if len(u.AtRisk) == 0 {
+		return Warning{}
+	}
+	files, backup := "that file", ""
+	if len(u.AtRisk) > 1 || u.AtRisk[0] != u.Example {
+		files = program.Count(len(u.AtRisk), "such file")
+	}
+	if u.BackupFolder != "" {
+		backup = ", which are saved in " + filepath.Join(dir, u.BackupFolder)
+	}
+	return warningf("overwritten", "a unit looked for %.200q but did not get it, so the results may lack the earlier contents of %s%s", u.Example, files, backup)
+}
+
+// subject names the units that a notice covers.
+func (j Job) subject(n results.Notice) string {
+	switch {
+	case j.Caller == Python:
+		return "calls"
+	case n.Units > 1:
+		return fmt.Sprintf("unit %d and %d more", n.FirstUnit, n.Units-1)
+	}
+	return fmt.Sprint("unit ", n.FirstUnit)
+}
+
+func (j Job) omission(n results.Notice) Warning {
+	const topic, hint = "omitted", "a unit returns the regular files that it writes below its working directory; outputs narrows them"
+	if j.Caller == Python {
+		return warningf(topic, "files of the calls are missing: %s", n.Message)
+	} else if n.Units == 1 {
+		return warningf(topic, "files are missing from the result of unit %d: %s", n.FirstUnit, n.Message).withHint(hint)
+	}
+	return warningf(topic, "files are missing from the results of %s, such as unit %d: %s", program.Count(n.Units, "unit"), n.FirstUnit, n.Message).withHint(hint)
+}
+
+func (j Job) missingPrograms(missing []results.Notice, subject func(results.Notice) string) (all []Warning) {
+	var known string // a clause about the first program that is a known tool
+	for _, n := range missing {
+		all = append(all, warningf("program "+n.Message, `%s could not find the program "%s", so results may be incomplete`, subject(n), n.Message))
+		if tool, isKnown := tools.Lookup(n.Message); isKnown && known == "" {
+			known = fmt.Sprintf("%s is in the package %s: ", n.Message, tool.Package)
+		}
+	}
+	if len(all) > 0 {
+		all[len(all)-1].Hint = known + j.remedyForProgram()
+	}
+	return all
+}
+
+func (j Job) remedyForProgram() string {
+	remedy, rerun := "add the program's conda package to packages in job.yaml, or add your own program to inputs", "pass --fresh once"
+	switch j.Caller {
+	case OneLine:
+		remedy, rerun = "supply the program with -p PACKAGE, or send your own with --input", "leave out --reuse"
+	case Python:
+		remedy = "add the program's conda package to packages=, or add your own program to inputs="
+	case JobFile:
+	}
+	remedy += " and call it by its relative path"
+	if j.Reuses { // A unit's key covers its packages and inputs, but not the programs of a PC.
+		remedy += " (if it gets installed on the PCs instead, " + rerun + ", or these results are reused)"
+	}
+	return remedy
+}
+
+func (j Job) missingRPackages(missing []results.Notice) (all []Warning) {
+	if len(missing) == 0 {
+		return nil
+	}
+	names, packages := []string{}, []string{"r-base"}
+	for _, n := range missing {
+		all = append(all, warningf("R package "+n.Message, "%s could not find the R package %s", j.subject(n), n.Message))
+		names, packages = append(names, n.Message), append(packages, rlibrary.CondaName(n.Message))
+	}
+	last := &all[len(all)-1]
+	if j.RemedyForR != nil {
+		last.Hint = j.RemedyForR(names)
+	}
+	if last.Hint == "" {
+		last.Hint = "the job needs the packages " + strings.Join(packages, ", ")
+	}
+	return all
+}
+
+// warningf replaces control characters, because the arguments come from a PC and callers print the text on a terminal.
+func warningf(topic, format string, args ...any) Warning {
+	text := strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return '?'
+		}
+		return r
+	}, strings.ToValidUTF8(fmt.Sprintf(format, args...), "?"))
+	return Warning{notice.Warningf("%s", text), topic}
+}
+
+func (w Warning) withHint(hint string) Warning {
+	w.Hint = hint
+	return w
+}
