@@ -83,7 +83,7 @@ func (l *libraries) useRenv(projectDir string) {
 			return
 		}
 	}
-	l.lacksRenvLibrary, l.doubt = true, ".Rprofile activates renv, but "+filepath.ToSlash(filepath.Join(root))+" has no library for your R"
+	l.lacksRenvLibrary, l.doubt = true, ".Rprofile activates renv, but "+filepath.ToSlash(root)+" has no library for your R"
 }
 
 func askR(ctx context.Context, projectDir string, options []string) (l libraries, err error) {
