@@ -10,7 +10,8 @@ import (
 )
 
 // An Observation comes from a trial run, which repeats the beginning of a finished unit. These limits keep the trial runs of a job,
-// three of units and one of its combine step, below ten seconds of CPU time.
+// three of units and one of its combine step, below ten seconds of CPU time. A second trial run, which only a unit with
+// Observation.Rewritten gets, has the same limits.
 const (
 	// FirstTrialCPU applies to a job's first unit. It is longer, so that one trial run gets past slow imports.
 	FirstTrialCPU = 4 * time.Second
@@ -33,8 +34,8 @@ type Observation struct {
 	Listed []Listing `json:"listed,omitempty"`
 	// Unwritable lists the missing folders in which the unit tried to create a file or folder, and that it did not create afterwards.
 	Unwritable []string `json:"unwritable,omitempty"`
-	// Rewritten lists the files that the unit wrote after it had looked for them in vain, and the logs to which it appended. With an
-	// earlier version of such a file, it might have written something else. The list may be shortened without Partial.
+	// Rewritten lists the files that the unit wrote, but would have read, appended to or skipped if they had existed. It has only those
+	// that are not Missing, and may be shortened without Partial.
 	Rewritten []string `json:"rewritten,omitempty"`
 	// Partial is set if the unit may have looked for other paths too, as when the trial run was cut short.
 	Partial bool `json:"partial,omitempty"`

@@ -195,7 +195,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 		return Result{Times: result.Times, Memory: result.Memory}, err
 	}
 	if u.needsTrial(&result) {
-		if result.Observation, err = c.runTrial(ctx, u, request); err != nil {
+		if result.Observation, err = c.observe(ctx, u, request); err != nil {
 			d.pool.options.Log.Info("a trial run gave no observation; the unit's result is not affected", "why", err)
 		}
 	}

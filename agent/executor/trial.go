@@ -27,9 +27,23 @@ func (u *Unit) needsTrial(r *Result) bool {
 	return u.Observe && runtime.GOOS == "linux" && !isRetried
 }
 
-// runTrial repeats the unit that a sandbox has just finished, from its beginning, and returns the encoded jobs.Observation. Observing
-// slows a program down and can make its system calls fail, so nothing else of this run is used. Its CPU time counts as overhead.
-func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.ExecutorRun) (string, error) {
+// observe returns the encoded jobs.Observation of the unit that a sandbox has just finished. It may return one with an error too.
+func (p *process) observe(ctx context.Context, u *Unit, finished *gridv1.ExecutorRun) (string, error) {
+	encoded, err := p.runTrial(ctx, u, finished, nil)
+	seen, _ := jobs.DecodeObservation(encoded) // An invalid one is empty.
+	if len(seen.Rewritten) == 0 {
+		return encoded, err
+	}
+	second, err := p.runTrial(ctx, u, finished, seen.Rewritten)
+	if confirmed, ok := jobs.DecodeObservation(second); ok { // Otherwise a false warning is better than a lost file.
+		seen.Rewritten = confirmed.Rewritten
+	}
+	return seen.Encode(), err
+}
+
+// runTrial repeats a finished unit from its beginning, and returns the encoded jobs.Observation. Observing slows a program down and can
+// make its system calls fail, so nothing else of this run is used. Its CPU time counts as overhead.
+func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.ExecutorRun, earlierResults []string) (string, error) {
 	if !p.usable() {
 		return "", errSandboxEnded
 	}
@@ -40,7 +54,7 @@ func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.Execut
 	limit := cmp.Or(max(u.TrialCPU, 0), jobs.TrialCPU)
 	request := &gridv1.ExecutorRun{
 		Args: finished.GetArgs(), Env: finished.GetEnv(), Inputs: finished.GetInputs(), Stdin: finished.GetStdin(),
-		BackgroundUs: finished.GetBackgroundUs(), ObserveUs: uint64(limit.Microseconds()),
+		BackgroundUs: finished.GetBackgroundUs(), ObserveUs: uint64(limit.Microseconds()), EarlierResults: earlierResults,
 	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()

@@ -75,7 +75,7 @@ func (w *winePC) logIn() {
 
 func (w *winePC) testPackages() {
 	args := []string{"-count=1", "-vet=off", "-tags=unconfined", "-exec", fmt.Sprintf("%q run %q", w.script, w.prefix)}
-	w.goCommand("test", append(args, "-run=^Test(Units|Subprocesses|ExceededMemory)",
+	w.goCommand("test", append(args, "-run=^Test(Units|Subprocesses|KilledBackground|ExceededMemory)",
 		"./agent/executor/internal/sandbox", "./agent/executor/internal/host")...)
 	if !testing.Short() {
 		w.goCommand("test", append(args, "-run=^Test(ServiceOfWindows|Execute|WatchByHand|Rename|.*Folders|.*Access)",

@@ -535,9 +535,12 @@ type ExecutorRun struct {
 	// Unless 0, this is a trial run with that limit on its CPU time. It repeats the previous run, and its only reply is ExecutorDone.
 	ObserveUs uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
 	// How long other processes may keep running after a native command has exited.
-	BackgroundUs  uint64 `protobuf:"varint,11,opt,name=background_us,json=backgroundUs,proto3" json:"background_us,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BackgroundUs uint64 `protobuf:"varint,11,opt,name=background_us,json=backgroundUs,proto3" json:"background_us,omitempty"`
+	// For a trial run: the results that the unit is to find in place, as in a folder in which it has run before. The observation
+	// then has only those of them whose presence matters to the unit.
+	EarlierResults []string `protobuf:"bytes,12,rep,name=earlier_results,json=earlierResults,proto3" json:"earlier_results,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExecutorRun) Reset() {
@@ -645,6 +648,13 @@ func (x *ExecutorRun) GetBackgroundUs() uint64 {
 		return x.BackgroundUs
 	}
 	return 0
+}
+
+func (x *ExecutorRun) GetEarlierResults() []string {
+	if x != nil {
+		return x.EarlierResults
+	}
+	return nil
 }
 
 type ExecutorResume struct {
@@ -1611,7 +1621,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xe9\x02\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\x92\x03\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1625,7 +1635,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\n" +
 	"observe_us\x18\n" +
 	" \x01(\x04R\tobserveUs\x12#\n" +
-	"\rbackground_us\x18\v \x01(\x04R\fbackgroundUs\"T\n" +
+	"\rbackground_us\x18\v \x01(\x04R\fbackgroundUs\x12'\n" +
+	"\x0fearlier_results\x18\f \x03(\tR\x0eearlierResults\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +

@@ -28,8 +28,8 @@
 //   - Python's listing of a folder with modules by its absolute path, because every import does that;
 //   - GDAL's listing of the folder of an open file, because the companion files that it looks for are sent.
 //
-// A checked and written file, and a .log file, are recorded apart as rewritten. They matter only if a result would overwrite the user's
-// version of them.
+// The files that it checks for and then writes are recorded apart, as rewritten. A second trial run shows which of them matter
+// (earlier_linux.go). It lets the unit find a placeholder for each, and keeps only those that the unit reads, appends to or skips.
 //
 // It also records the missing folder of a failed write: an open that would create a file, a mkdir, or the target of a rename. It leaves
 // out a folder that the unit creates afterwards.

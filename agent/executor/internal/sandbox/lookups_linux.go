@@ -71,7 +71,6 @@ type interest int
 
 const (
 	resolved  interest = iota + 1 // it examined the path without following a link, as SQLite does before it opens one
-	logged                        // it appended to a log
 	checked                       // it tested whether the path exists
 	wanted                        // it tried to read or extend the file
 	discarded                     // it tried to delete the file before it wanted the contents
@@ -86,15 +85,16 @@ type lookups struct {
 	missing    map[string]interest
 	examined   map[string]bool // the folders whose listing is recorded, or needs no record
 	hasModules map[string]bool // by folder
+	earlier    *earlierResults // If it is set, it receives the calls for paths.
 	// byAbsolutePath has the folders whose last opening was by an absolute path.
 	byAbsolutePath map[string]bool
 	text           [unix.PathMax]byte
 }
 
-func newLookups(project string) lookups {
+func newLookups(project string, earlier *earlierResults) lookups {
 	const tick = 10 * time.Millisecond // The times of files can be that much behind.
 	return lookups{
-		started: time.Now().Add(-tick), project: project,
+		started: time.Now().Add(-tick), project: project, earlier: earlier,
 		missing: map[string]interest{}, examined: map[string]bool{}, hasModules: map[string]bool{}, byAbsolutePath: map[string]bool{},
 	}
 }
@@ -110,7 +110,7 @@ func (l *lookups) record(n *notification) {
 	switch project, isMark := strings.CutPrefix(name, projectMark); {
 	case isMark:
 		if l.suspended = project == ""; project != l.project && path.Dir(project) == TempDir {
-			*l = newLookups(project)
+			*l = newLookups(project, l.earlier)
 		}
 		return
 	case name == "":
@@ -126,6 +126,10 @@ func (l *lookups) record(n *notification) {
 		return
 	}
 	flags := n.args[call.flags]
+	if l.earlier != nil {
+		l.earlier.record(l.project, relative, call, flags)
+		return
+	}
 	if call.creates != 0 || call.opens && flags&unix.O_CREAT != 0 {
 		l.addWrite(name, relative, call.creates)
 	}
@@ -147,7 +151,7 @@ func (l *lookups) record(n *notification) {
 // interest returns the meaning of a call for a missing path, or 0. Appending or updating after a check is how programs write a new file.
 func (c watchedCall) interest(name string, flags uint64, earlier interest) interest {
 	extends := flags&unix.O_APPEND != 0 || flags&unix.O_CREAT != 0 && flags&unix.O_RDWR != 0
-	extends = extends && path.Ext(name) != ".lock"
+	extends = extends && path.Ext(name) != ".log" && path.Ext(name) != ".lock"
 	switch {
 	case c.removes && earlier < wanted:
 		return discarded
@@ -155,8 +159,6 @@ func (c watchedCall) interest(name string, flags uint64, earlier interest) inter
 		return resolved
 	case !c.opens:
 		return checked
-	case extends && path.Ext(name) == ".log":
-		return logged
 	case flags&(unix.O_ACCMODE|unix.O_CREAT|unix.O_DIRECTORY|unix.O_PATH) == unix.O_RDONLY, extends && earlier < checked:
 		return wanted
 	case flags&unix.O_WRONLY != 0:
@@ -289,10 +291,10 @@ func (l *lookups) observation() jobs.Observation {
 			return true
 		}
 		info, err := os.Stat(path.Join(l.project, name))
-		if (shown == logged || shown == checked) && err == nil && info.Mode().IsRegular() {
+		if shown == checked && err == nil && info.Mode().IsRegular() {
 			l.seen.Rewritten = append(l.seen.Rewritten, name)
 		}
-		return shown == logged || shown < wanted && err == nil
+		return shown < wanted && err == nil
 	})
 	// A folder can also appear as a link, or inside a renamed folder.
 	l.seen.Unwritable = slices.DeleteFunc(l.seen.Unwritable, func(name string) bool { return exists(l.project, name) })

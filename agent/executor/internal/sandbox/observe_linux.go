@@ -19,8 +19,8 @@ type notification struct {
 	args                   [6]uint64
 }
 
-// observer receives a seccomp notification before each of a unit's watchedCalls, records it, and lets the call continue. It decides
-// nothing, so a unit that deceives it gains only a wrong observation.
+// observer receives a seccomp notification before each of a unit's watchedCalls, records it, and lets the call continue. It allows
+// every call, so a unit that deceives it gains only a wrong observation.
 //
 // A filter cannot be removed from a thread. The command is therefore started from a thread of its own, which ends with the command.
 //
@@ -35,9 +35,9 @@ type observer struct {
 	closing  atomic.Bool
 }
 
-// newObserver fails if the service's restrictions do not allow observing.
-func newObserver() (*observer, error) {
-	o := &observer{lookups: newLookups(WorkDir), onThread: make(chan func()), ended: make(chan struct{})}
+// newObserver fails if the service's restrictions do not allow observing. earlier may be nil.
+func newObserver(earlier *earlierResults) (*observer, error) {
+	o := &observer{lookups: newLookups(WorkDir, earlier), onThread: make(chan func()), ended: make(chan struct{})}
 	go func() {
 		runtime.LockOSThread() // It is never unlocked, so the thread ends with this goroutine.
 		for do := range o.onThread {

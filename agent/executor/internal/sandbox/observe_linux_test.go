@@ -124,14 +124,20 @@ func TestObservationIsBounded(t *testing.T) {
 func TestRewrittenFilesAreObserved(t *testing.T) {
 	p, prog := newPool(t, executor.Options{}), program(input(t, "sent", "1"))
 	for script, want := range map[string]string{
-		`test -e out || date >out`:                   "out",
-		`test -e totals; echo 1 >>totals`:            "totals",
-		`echo 1 >>a.log; echo 1 | tee -a b.log`:      "a.log b.log",
-		`date >out; test -e out; date >a.log`:        "",
-		`test -e sent; date >sent`:                   "",
-		`test -e old; rm -f old; date >old`:          "",
-		`test -d folder || mkdir folder; : 9>a.lock`: "",
-		`test -L link; date >link`:                   "",
+		`test -e out || date >out`:                                                           "out",
+		`test -s d/out || { mkdir -p d; date >d/out; }`:                                      "d/out",
+		`n=0; test -e n && n=$(cat n); echo $n >n`:                                           "n",
+		`test -e totals; echo 1 >>totals; cp sent copy`:                                      "totals",
+		`echo 1 >>a.log; echo 1 | tee -a b.log`:                                              "",
+		`mkdir /tmp/p; cd /tmp/p; test -e /run/grid/project/tmp/p; test -e out || date >out`: "out",
+		`date >out; test -e out; date >a.log`:                                                "",
+		`test -e out; sort -o out sent`:                                                      "",
+		`test -e out; date >part; mv part out`:                                               "",
+		`test out -nt sent || date >out`:                                                     "",
+		`test -e sent; date >sent`:                                                           "",
+		`test -e old; rm -f old; date >old`:                                                  "",
+		`test -d folder || mkdir folder; : 9>a.lock`:                                         "",
+		`test -L link; date >link`:                                                           "",
 	} {
 		r := run(t, p, prog, observed(shell("set +e; "+script)))
 		if o, ok := jobs.DecodeObservation(r.Observation); !ok || strings.Join(o.Rewritten, " ") != want || len(o.Missing) > 0 {

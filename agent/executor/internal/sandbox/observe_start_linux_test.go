@@ -33,7 +33,7 @@ func TestObservedCommandsStartDuringFrequentCollections(t *testing.T) {
 		return
 	}
 	for range 500 {
-		o, err := newObserver()
+		o, err := newObserver(nil)
 		if err == nil {
 			err = o.fork(exec.Command("/bin/true").Run)
 		}
