@@ -51,12 +51,18 @@ type Listing struct {
 // FolderKind is the EntryKind of folders.
 const FolderKind = "/"
 
-// EntryKind returns FolderKind or a file's extension, and whether the entry is visible. A number such as .001 is not an extension.
+// ExtensionOf returns a file's extension, or "". A number such as .001 is not an extension.
+func ExtensionOf(name string) string {
+	if extension := path.Ext(name); strings.ContainsFunc(extension, unicode.IsLetter) {
+		return extension
+	}
+	return ""
+}
+
+// EntryKind returns FolderKind or a file's extension, and whether the entry is visible.
 func EntryKind(e fs.DirEntry) (kind string, visible bool) {
-	if e.IsDir() {
+	if kind = ExtensionOf(e.Name()); e.IsDir() {
 		kind = FolderKind
-	} else if strings.ContainsFunc(path.Ext(e.Name()), unicode.IsLetter) {
-		kind = path.Ext(e.Name())
 	}
 	return kind, !strings.HasPrefix(e.Name(), ".") && e.Name() != "__pycache__"
 }

@@ -167,7 +167,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}()
 	request := runRequest(u)
 	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
-	request.Inputs, request.BackgroundUs = filesToProto(u.Inputs), uint64(sandbox.BackgroundTime(u.Timeout).Microseconds())
+	request.Inputs = filesToProto(u.Inputs)
 	stdin := sandbox.Source{Path: u.Stdin, Digest: u.StdinDigest}
 	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Extents, u.Args[0]); err != nil {
 		return Result{}, err

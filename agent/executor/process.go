@@ -47,6 +47,8 @@ type process struct {
 	warning     string        // the failures of its setup that do not keep units from running
 	units       time.Duration // its CPU time that was units', as results have it
 	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading, compiling and trial runs
+	// awaitsBackground is set once the running unit has waited for its background processes.
+	awaitsBackground atomic.Bool
 
 	mu     sync.Mutex          // guards everything below
 	dead   error               // why it was killed; nil: it was not
@@ -235,11 +237,23 @@ func (p *process) end() {
 
 // limited kills the child when ctx ends or it has gone on for the timeout, if there is one. The returned function
 // ends that. A kill that is just under way then is certain afterwards, so that nobody uses the child again.
+//
+// A command that has exited in time does not time out while the sandbox waits for its background processes.
 func (p *process) limited(ctx context.Context, timeout time.Duration) (release func()) {
 	stop := context.AfterFunc(ctx, func() { p.kill(context.Cause(ctx)) })
 	stopTimer := func() bool { return true }
 	if timeout > 0 {
-		stopTimer = p.after(timeout, func() { p.kill(errTimeout) })
+		p.awaitsBackground.Store(false)
+		stopFirst := p.after(timeout, func() {
+			if !p.awaitsBackground.Load() {
+				p.kill(errTimeout)
+			}
+		})
+		stopLast := p.after(timeout+2*sandbox.BackgroundTime, func() { p.kill(errTimeout) })
+		stopTimer = func() bool {
+			inTime := stopFirst()
+			return stopLast() && inTime
+		}
 	}
 	return func() {
 		if stopped := stop(); !stopTimer() || !stopped {

@@ -203,7 +203,9 @@ func (p *process) exchange(run *gridv1.ExecutorRun, r *receiver) (*gridv1.Execut
 		if done := reply.GetDone(); done != nil {
 			return done, r.check()
 		}
-		if err := r.take(&reply); err != nil {
+		if reply.GetAwaitsBackground() {
+			p.awaitsBackground.Store(true)
+		} else if err := r.take(&reply); err != nil {
 			return nil, err
 		}
 	}

@@ -54,7 +54,7 @@ func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.Execut
 	limit := cmp.Or(max(u.TrialCPU, 0), jobs.TrialCPU)
 	request := &gridv1.ExecutorRun{
 		Args: finished.GetArgs(), Env: finished.GetEnv(), Inputs: finished.GetInputs(), Stdin: finished.GetStdin(),
-		BackgroundUs: finished.GetBackgroundUs(), ObserveUs: uint64(limit.Microseconds()), EarlierResults: earlierResults,
+		ObserveUs: uint64(limit.Microseconds()), EarlierResults: earlierResults,
 	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()

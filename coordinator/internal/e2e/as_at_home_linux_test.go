@@ -37,12 +37,14 @@ func TestReplaceLosesNoFileThatUnitsLookFor(t *testing.T) {
 		t.Fatalf("the tallies are %q after:\n%s", all("tally"), withheld.stderr)
 	}
 	for _, command := range []string{hinted[1], "gridctl parallel --reuse --replace sh tally.sh ::: " + values} {
-		g.runScript(0, command).says(t, "20 such files, which are saved in "+filepath.Join(".idlegrid", "_replaced"))
+		g.runScript(0, command).says(t, "(saved in "+filepath.Join(".idlegrid", "_replaced"))
 		if got := all("tally") + all(".idlegrid/_replaced/*/tally"); got != "20 1\n20 40\n" {
 			t.Fatalf("%s: the tallies and their backups are %q", command, got)
 		}
 		g.runScript(0, "cp .idlegrid/_replaced/*/tally/* tally && rm -r .idlegrid")
 	}
+	g.runScript(0, "gridctl parallel --replace --input tally/a.n sh tally.sh ::: a b").says(t, `"tally/`, "(saved in ")
+	g.runScript(0, "cp .idlegrid/_replaced/*/tally/b.n tally && cp tally/b.n tally/a.n && rm -r .idlegrid")
 	for _, command := range []string{"--input 'tally/*.n' sh tally.sh ::: " + values, "sh plain.sh ::: a"} {
 		if out := g.runScript(0, "gridctl parallel --replace "+command+" && test ! -e .idlegrid"); strings.Contains(out.stderr, "hint: ") {
 			t.Errorf("%s:\n%s", command, out.stderr)
@@ -59,7 +61,7 @@ func TestBackgroundProcessesFinishOrGiveAWarning(t *testing.T) {
 	g := nativeGrid(t, 1)
 	g.putAll("project", map[string]string{
 		"may.txt": "2\n1\n", "report.sh": `exec > >(sleep 2; sort -n >"${1%.txt}.report"); cat "$1"`,
-		"job.yaml": "name: server\ncommand: [sh, -c, 'sleep 600 & echo ${unit}']\nunits: 1\ntimeout: 30s\n",
+		"job.yaml": "name: server\ncommand: [sh, -c, 'sleep 600 & echo ${unit}']\nunits: 1\n",
 	})
 	out := g.runScript(0, "gridctl parallel bash report.sh ::: may.txt && cat may.report")
 	if out.stdout != "1\n2\n" || strings.Contains(out.stderr, "warning: ") {

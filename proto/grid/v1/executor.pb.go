@@ -534,11 +534,9 @@ type ExecutorRun struct {
 	StdinChecksums []byte `protobuf:"bytes,9,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
 	// Unless 0, this is a trial run with that limit on its CPU time. It repeats the previous run, and its only reply is ExecutorDone.
 	ObserveUs uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
-	// How long other processes may keep running after a native command has exited.
-	BackgroundUs uint64 `protobuf:"varint,11,opt,name=background_us,json=backgroundUs,proto3" json:"background_us,omitempty"`
 	// For a trial run: the results that the unit is to find in place, as in a folder in which it has run before. The observation
 	// then has only those of them whose presence matters to the unit.
-	EarlierResults []string `protobuf:"bytes,12,rep,name=earlier_results,json=earlierResults,proto3" json:"earlier_results,omitempty"`
+	EarlierResults []string `protobuf:"bytes,11,rep,name=earlier_results,json=earlierResults,proto3" json:"earlier_results,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -639,13 +637,6 @@ func (x *ExecutorRun) GetStdinChecksums() []byte {
 func (x *ExecutorRun) GetObserveUs() uint64 {
 	if x != nil {
 		return x.ObserveUs
-	}
-	return 0
-}
-
-func (x *ExecutorRun) GetBackgroundUs() uint64 {
-	if x != nil {
-		return x.BackgroundUs
 	}
 	return 0
 }
@@ -786,6 +777,7 @@ type ExecutorReply struct {
 	//	*ExecutorReply_Checkpoint
 	//	*ExecutorReply_Restarted
 	//	*ExecutorReply_RestartProblem
+	//	*ExecutorReply_AwaitsBackground
 	Reply         isExecutorReply_Reply `protobuf_oneof:"reply"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -909,6 +901,15 @@ func (x *ExecutorReply) GetRestartProblem() string {
 	return ""
 }
 
+func (x *ExecutorReply) GetAwaitsBackground() bool {
+	if x != nil {
+		if x, ok := x.Reply.(*ExecutorReply_AwaitsBackground); ok {
+			return x.AwaitsBackground
+		}
+	}
+	return false
+}
+
 type isExecutorReply_Reply interface {
 	isExecutorReply_Reply()
 }
@@ -956,6 +957,11 @@ type ExecutorReply_RestartProblem struct {
 	RestartProblem string `protobuf:"bytes,9,opt,name=restart_problem,json=restartProblem,proto3,oneof"`
 }
 
+type ExecutorReply_AwaitsBackground struct {
+	// A native command has exited, and the sandbox waits for its background processes.
+	AwaitsBackground bool `protobuf:"varint,10,opt,name=awaits_background,json=awaitsBackground,proto3,oneof"`
+}
+
 func (*ExecutorReply_Loaded) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_Stdout) isExecutorReply_Reply() {}
@@ -973,6 +979,8 @@ func (*ExecutorReply_Checkpoint) isExecutorReply_Reply() {}
 func (*ExecutorReply_Restarted) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_RestartProblem) isExecutorReply_Reply() {}
+
+func (*ExecutorReply_AwaitsBackground) isExecutorReply_Reply() {}
 
 type ExecutorLoaded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1621,7 +1629,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\x92\x03\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xed\x02\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1634,16 +1642,15 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x0fstdin_checksums\x18\t \x01(\fR\x0estdinChecksums\x12\x1d\n" +
 	"\n" +
 	"observe_us\x18\n" +
-	" \x01(\x04R\tobserveUs\x12#\n" +
-	"\rbackground_us\x18\v \x01(\x04R\fbackgroundUs\x12'\n" +
-	"\x0fearlier_results\x18\f \x03(\tR\x0eearlierResults\"T\n" +
+	" \x01(\x04R\tobserveUs\x12'\n" +
+	"\x0fearlier_results\x18\v \x03(\tR\x0eearlierResults\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\fR\x06digest\"@\n" +
 	"\fExecutorSave\x12\x14\n" +
 	"\x05whole\x18\x01 \x01(\bR\x05whole\x12\x1a\n" +
-	"\bperiodic\x18\x02 \x01(\bR\bperiodic\"\xfc\x02\n" +
+	"\bperiodic\x18\x02 \x01(\bR\bperiodic\"\xab\x03\n" +
 	"\rExecutorReply\x121\n" +
 	"\x06loaded\x18\x01 \x01(\v2\x17.grid.v1.ExecutorLoadedH\x00R\x06loaded\x12\x18\n" +
 	"\x06stdout\x18\x02 \x01(\fH\x00R\x06stdout\x12\x18\n" +
@@ -1655,7 +1662,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"checkpoint\x18\a \x01(\v2\x1b.grid.v1.ExecutorCheckpointH\x00R\n" +
 	"checkpoint\x12\x1e\n" +
 	"\trestarted\x18\b \x01(\bH\x00R\trestarted\x12)\n" +
-	"\x0frestart_problem\x18\t \x01(\tH\x00R\x0erestartProblemB\a\n" +
+	"\x0frestart_problem\x18\t \x01(\tH\x00R\x0erestartProblem\x12-\n" +
+	"\x11awaits_background\x18\n" +
+	" \x01(\bH\x00R\x10awaitsBackgroundB\a\n" +
 	"\x05reply\"\xac\x01\n" +
 	"\x0eExecutorLoaded\x12*\n" +
 	"\afailure\x18\x01 \x01(\v2\x10.grid.v1.FailureR\afailure\x12\x15\n" +
@@ -1795,6 +1804,7 @@ func file_grid_v1_executor_proto_init() {
 		(*ExecutorReply_Checkpoint)(nil),
 		(*ExecutorReply_Restarted)(nil),
 		(*ExecutorReply_RestartProblem)(nil),
+		(*ExecutorReply_AwaitsBackground)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1,18 +1,40 @@
+//go:build linux || windows
+
 package sandbox
 
 import (
-	"cmp"
 	"time"
+
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// The bounds of the time for which a unit's other processes may keep running after its command has exited.
-const (
-	minBackgroundTime = time.Second
-	maxBackgroundTime = 10 * time.Second
-)
+// restartBackgroundTime replaces BackgroundTime if the command has exited for a checkpoint, because the PC may be about to sleep.
+const restartBackgroundTime = time.Second
 
-// BackgroundTime returns that time for a unit with a timeout, which is 0 if there is none. It is at most a tenth of a short timeout, so
-// that a unit which leaves a server running does not fail because of the wait.
-func BackgroundTime(timeout time.Duration) time.Duration {
-	return max(minBackgroundTime, min(cmp.Or(timeout/10, maxBackgroundTime), maxBackgroundTime))
+// backgroundWait is the wait for a unit's other processes after its command has exited.
+type backgroundWait struct {
+	*unit
+	waited     time.Duration
+	isReported bool
 }
+
+// nextPoll returns the time until the next check for those processes, or 0 if their time is over. The first checks come quickly, because
+// most such processes are helpers that end with the command.
+func (w *backgroundWait) nextPoll() (time.Duration, error) {
+	limit := BackgroundTime
+	if w.asksForRestart() {
+		limit = restartBackgroundTime
+	}
+	if w.waited >= limit {
+		return 0, nil
+	}
+	interval := min(max(w.waited/4, time.Millisecond), checkInterval)
+	if w.isReported {
+		return interval, nil
+	}
+	w.isReported = true
+	return interval, w.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_AwaitsBackground{AwaitsBackground: true}})
+}
+
+// count adds the time of one poll. Any time beyond its longest interval was spent frozen.
+func (w *backgroundWait) count(start time.Time) { w.waited += min(time.Since(start), checkInterval) }

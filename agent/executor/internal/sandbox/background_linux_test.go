@@ -5,21 +5,12 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
-	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
-func TestBackgroundTime(t *testing.T) {
-	for timeout, want := range map[time.Duration]time.Duration{
-		0: 10 * time.Second, 2 * time.Second: time.Second, time.Minute: 6 * time.Second, 6 * time.Hour: 10 * time.Second,
-	} {
-		if got := sandbox.BackgroundTime(timeout); got != want {
-			t.Errorf("timeout %v: got %v, want %v", timeout, got, want)
-		}
-	}
-}
-
 func TestBackgroundProcessesFinishOrAreNamed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const restartOnce = `test -e $GRID_CHECKPOINT/a || { sleep 600 & echo >$GRID_CHECKPOINT/a; exit 85; }`
 	for name, c := range map[string]struct {
@@ -30,8 +21,8 @@ func TestBackgroundProcessesFinishOrAreNamed(t *testing.T) {
 		"detached":       {script: `setsid sh -c 'echo 1; sleep 1.5; echo 2' >report 2>&1 &`, file: "1\n2\n"},
 		"late output":    {script: `(sleep 1.5; echo late) &`, stdout: "late\n"},
 		"stopped server": {script: `sleep 600 & kill $!`},
-		"servers":        {script: `sleep 600 & sleep 600 & setsid tail -f /dev/null &>/dev/null &`, killed: `"sleep", "tail"`, timeout: 15 * time.Second},
-		"noisy server":   {script: `(while :; do echo >&2; done) &`, killed: `"bash"`, timeout: 15 * time.Second},
+		"servers":        {script: `sleep 600 & sleep 600 & setsid tail -f /dev/null &>/dev/null &`, killed: `"sleep", "tail"`, timeout: 8 * time.Second},
+		"noisy server":   {script: `(while :; do echo >&2; done) &`, killed: `"bash"`},
 		"at a restart":   {script: restartOnce, killed: `"sleep"`},
 	} {
 		t.Run(name, func(t *testing.T) {

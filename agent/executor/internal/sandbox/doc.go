@@ -9,9 +9,8 @@
 // On Windows the child stays outside the sandbox. It starts each unit in an AppContainer without network access and in a Job
 // Object. There are no mounts, so a unit works on copies of its inputs.
 //
-// After a command has exited, its other processes may keep running for 10 seconds, or for a tenth of a shorter timeout, but at least for
-// one second (background.go). A command that exits for a checkpoint gets one second. The unit's jobs.OmissionLine names the programs
-// that must then be killed.
+// After a command has exited, its other processes may keep running for BackgroundTime, or for one second if it has exited for a
+// checkpoint. The unit's jobs.OmissionLine names the programs that must then be killed.
 //
 // Units list folders in the order of package listing. On Linux that holds only for Python.
 //

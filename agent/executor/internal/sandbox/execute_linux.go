@@ -119,12 +119,13 @@ func (e *execution) outputOpen() bool {
 // supervise forwards output and enforces the limits until all processes have ended, the time for background processes is over, or the
 // unit has failed.
 func (e *execution) supervise() error {
-	limits := newLimiter(e)
-	for waited := time.Duration(0); e.done.GetFailure() == nil; {
+	limits, background := newLimiter(e), backgroundWait{unit: e.unit}
+	for e.done.GetFailure() == nil {
 		start, timeout, hasExited := time.Now(), limits.untilDue()+time.Millisecond, e.hasExited() // poll rounds down
 		if hasExited {
-			if timeout = e.backgroundPoll(waited); timeout == 0 {
-				return e.recordBackground()
+			var err error
+			if timeout, err = background.nextPoll(); err != nil || timeout == 0 {
+				return errors.Join(err, e.recordBackground())
 			}
 		} else if e.restart != nil {
 			timeout = min(timeout, e.restart.watcher.UntilDue()+time.Millisecond)
@@ -136,7 +137,7 @@ func (e *execution) supervise() error {
 			return err
 		}
 		if hasExited {
-			waited += min(time.Since(start), checkInterval) // any more was spent frozen
+			background.count(start)
 		}
 		if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 			return err

@@ -144,13 +144,16 @@ func (w eventWriter) Write(p []byte) (int, error) {
 // supervise forwards output and enforces the limits until all processes have ended, the time for background processes is over, or the
 // unit has failed.
 func (e *execution) supervise(limits *limiter) (err error) {
-	tick, events := time.Tick(checkInterval), e.events
-	for waited := time.Duration(0); err == nil && e.done.GetFailure() == nil; {
+	tick, events, background := time.Tick(checkInterval), e.events, backgroundWait{unit: e.unit}
+	for err == nil && e.done.GetFailure() == nil {
 		var poll <-chan time.Time
 		if e.exited {
 			programs, err := e.job.Programs()
-			interval := e.backgroundPoll(waited)
-			if err != nil || len(programs) == 0 || interval == 0 {
+			if err != nil || len(programs) == 0 {
+				return err
+			}
+			interval, err := background.nextPoll()
+			if err != nil || interval == 0 {
 				e.killed = append(e.killed, programs...)
 				return err
 			}
@@ -176,7 +179,7 @@ func (e *execution) supervise(limits *limiter) (err error) {
 			err = limits.check()
 		}
 		if poll != nil {
-			waited += min(time.Since(start), checkInterval) // any more was spent frozen
+			background.count(start)
 		}
 	}
 	return err

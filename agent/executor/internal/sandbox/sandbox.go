@@ -49,3 +49,6 @@ func micros(d time.Duration) uint64 { return uint64(max(d, 0).Microseconds()) }
 func MemoryText(limit uint64) string {
 	return jobs.MemoryExceededText(limit) + "; raise memory: in the job file"
 }
+
+// BackgroundTime is how long a unit's other processes may keep running after its command has exited.
+const BackgroundTime = 10 * time.Second

@@ -50,19 +50,6 @@ func (u *unit) asksForRestart() bool {
 	return u.done.GetExitCode() == ExitCheckpoint && u.request.GetRestart()
 }
 
-// backgroundPoll returns the time until the next check for background processes, or 0 if their time is over. waited is the time since
-// the command's exit. The first checks come quickly, because most such processes are helpers that end with the command.
-func (u *unit) backgroundPoll(waited time.Duration) time.Duration {
-	limit := time.Duration(u.request.GetBackgroundUs()) * time.Microsecond
-	if u.asksForRestart() { // The PC may be about to sleep, and needs the checkpoint.
-		limit = min(limit, minBackgroundTime)
-	}
-	if waited >= limit {
-		return 0
-	}
-	return min(max(waited/4, time.Millisecond), checkInterval)
-}
-
 // fail records the unit's first failure.
 func (u *unit) fail(f *gridv1.Failure) {
 	if u.done.GetFailure() == nil {

@@ -174,9 +174,7 @@ func TestUnits(t *testing.T) {
 func TestKilledBackgroundProcessIsNamed(t *testing.T) {
 	pool, prog, _ := setUp(t)
 	for _, args := range []string{"orphan", "detach tick"} {
-		u := helper(strings.Fields(args)...)
-		u.Timeout = 30 * time.Second
-		r, err := pool.Run(t.Context(), prog, u)
+		r, err := pool.Run(t.Context(), prog, helper(strings.Fields(args)...))
 		if err != nil || r.Failure.Failed() || !strings.HasSuffix(jobs.OmissionIn(r.Outcome.Stderr), jobs.KilledProcesses+`"sim.exe"`) {
 			t.Errorf("%s: stderr %q, failure %v, error %v", args, r.Outcome.Stderr, r.Failure, err)
 		}

@@ -50,7 +50,7 @@ class Returned:
         return path
 
     def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
-                rewritten: list[str]) -> list[str]:
+                rewritten: list[str] | None) -> list[str]:
         """Copy a unit's files into the project's folder, and return their names.
 
         submitted is the time of its first call, and rewritten is the result of Unsent.rewritten.
@@ -79,7 +79,8 @@ class Returned:
             return []
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, rewritten=rewritten)
+        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, rewritten=rewritten,
+                                  provisional=rewritten is None)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
         if text := answer.get("warning"):

@@ -12,21 +12,27 @@ import warnings
 from pathlib import Path
 
 POLL_SECONDS = 0.01
+EXECUTORS = ("concurrent.futures.process", "joblib.externals.loky.process_executor", "loky.process_executor")
 RESOURCE_TRACKERS = ("multiprocessing.resource_tracker", "joblib.externals.loky.backend.resource_tracker", "loky.backend.resource_tracker")
 
 
-def stop_pool_workers() -> None:
-    """Stop the workers of open pools. A script does that when it exits, but the runner skips Python's exit handlers."""
-    multiprocessing = sys.modules.get("multiprocessing")
-    if multiprocessing is None:
-        return
+def shut_down_executors() -> None:
+    """Let open process executors finish their work. A script does that when it exits, but the runner skips Python's exit handlers."""
+    for name in EXECUTORS:
+        if shut_down := getattr(sys.modules.get(name), "_python_exit", None):
+            shut_down()
+
+
+def stop_daemons() -> None:
+    """Stop the processes of multiprocessing that would end with a script, such as the workers of an open Pool."""
     for name in RESOURCE_TRACKERS:  # They would report the pools' semaphores as leaked.
         if pid := getattr(getattr(sys.modules.get(name), "_resource_tracker", None), "_pid", None):
             with contextlib.suppress(OSError):  # It has ended already.
                 os.kill(pid, getattr(signal, "SIGKILL", signal.SIGTERM))
-    for child in multiprocessing.active_children():
-        if child.daemon or not isinstance(child, multiprocessing.Process):  # Pools use a context's own class of processes.
-            child.terminate()
+    if multiprocessing := sys.modules.get("multiprocessing"):
+        for child in multiprocessing.active_children():
+            if child.daemon:
+                child.terminate()
 
 
 def is_in_linux_sandbox(start_folder: Path) -> bool:

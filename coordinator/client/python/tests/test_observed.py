@@ -102,7 +102,7 @@ class Observed(ProjectTest):
         self.assertEqual([Path(name).read_text() for name in ("early.txt", "late.txt")], ["1\n2\n", "3\n"])
 
     def test_a_killed_background_process_is_named(self):
-        shown = self.warnings_of("def f(_): os.system('echo 1 > kept.txt; sleep 600 &')", 1, timeout=30)
+        shown = self.warnings_of("def f(_): os.system('echo 1 > kept.txt; sleep 600 &')", 1)
         self.assertRegex(shown, '^idlegrid: warning: calls left background processes that were killed, .*"sleep"\n')
         self.assertEqual(Path("kept.txt").read_text(), "1\n")
 
@@ -123,5 +123,25 @@ class Observed(ProjectTest):
         shown = self.warnings_of(source, 1, files=["tally/1.txt", "tally/2.txt"])
         self.assertIn('looked for "tally/1.txt"', shown)
         self.assertIn("replace_files=True overwrites it, but if calls read or append to it, also add it to inputs=", shown)
-        self.assertIn("which are saved in .idlegrid/_replaced/", self.warnings_of(source, 1, 2, replace_files=True))
+        self.assertIn("(saved in .idlegrid/_replaced/", self.warnings_of(source, 1, 2, replace_files=True))
         self.assertEqual([path.read_text() for path in Path().glob(".idlegrid/_replaced/*/tally/*")], ["1", "1"])
+
+    def test_results_that_precede_the_observation_are_saved_too(self):
+        sources = {"path.write_text('new')": 0, "path.write_text(path.read_text() if path.exists() else 'new')": 8}
+        script = ("import idlegrid, pathlib\ndef f(n):\n    path = pathlib.Path('out', f'{n}.txt')\n    %s\n"
+                  "with idlegrid.Executor(local=True, replace_files=True) as grid: list(grid.map(f, range(8)))")
+        for statement, saved in sources.items():
+            for n in range(8):
+                self.write(f"out/{n}.txt", "old")
+            ran = subprocess.run([sys.executable, self.write("script.py", script % statement)], capture_output=True, text=True)
+            self.assertEqual((ran.returncode, "(saved in " in ran.stderr), (0, saved > 0), ran.stderr)
+            self.assertEqual([path.read_text() for path in Path().glob(".idlegrid/_replaced/*/out/*")], ["old"] * saved)
+            self.assertEqual(Path(".idlegrid").exists(), saved > 0)
+
+    def test_workers_that_a_call_does_not_await_may_finish(self):
+        self.write("slow.py", "import pathlib, time\ndef write(name): time.sleep(1); pathlib.Path(name).write_text('done')")
+        source = ("import concurrent.futures, multiprocessing, slow\ndef f(_):\n"
+                  "    multiprocessing.get_context('fork').Process(target=slow.write, args=['a.out']).start()\n"
+                  "    pool = concurrent.futures.ProcessPoolExecutor(1)\n    pool.submit(slow.write, 'b.out')\n    pool.shutdown(wait=False)")
+        self.assertEqual(self.warnings_of(source, 1), "")
+        self.assertEqual([Path(name).read_text() for name in ("a.out", "b.out")], ["done", "done"])

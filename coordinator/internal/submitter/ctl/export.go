@@ -129,7 +129,10 @@ func (d *delivery) showOverwritten(u results.Unsent) {
 		steps, caveat = "add them to the inputs", " (they look private, and a PC can return any name)"
 	}
 	if u.BackupFolder != "" {
-		steps = "restore them, " + steps
+		steps = "copy them back, " + steps
+	}
+	if d.oneLine == nil && d.loaded == nil { // The job may be from another command.
+		steps += " or pass them with --input"
 	}
 	hint := fmt.Sprintf("if your script reads, appends to or skips existing files, %s%s, and run it again with --replace", steps, caveat)
 	if warning := warnings.OfUnsent(u, d.options.Collect); warning.Text != "" {

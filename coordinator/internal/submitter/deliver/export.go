@@ -74,8 +74,9 @@ func (d *delivery) replay(folder *results.Folder) error {
 
 func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) error {
 	o := &d.options
+	inputs := d.lazyInputs(ctx)
 	options := results.CollectOptions{
-		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
+		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(inputs),
 		Submitted:  d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
 		Protection: o.Protection,
 	}
@@ -88,7 +89,10 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	}
 	options.Marks, options.Folders = review.Marks, review.Folders
 	if results.Resolved(review.Dir) == results.Resolved(o.Collect) { // A direct run would not see the files of another folder either.
-		options.Unsent = &results.UnsentOptions{Rewritten: review.Rewritten(), BackupFolder: results.NewBackupFolder()}
+		options.Unsent = &results.UnsentOptions{Rewritten: review.Rewritten(), BackupFolder: results.NewBackupFolder(), IsSent: func(name string) bool {
+			files, _ := inputs() // lazyInputs has reported any error, and without the list every file counts as unsent.
+			return files[inputKey{name: name}]
+		}}
 	}
 	if o.Temporary {
 		options.Temporary = true
@@ -104,7 +108,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	}
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
-	if d.Overwritten = review.AsInputs(collected.Unsent.AtRisk); len(d.Overwritten) == 0 && !options.Replace {
+	if collected.Unsent.Evidence != "" || !options.Replace {
 		d.Overwritten = review.AsInputs(collected.Unsent.Files)
 	}
 	// The record only labels files in a later question, so the delivery does not depend on it.
@@ -114,32 +118,39 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	return err
 }
 
-// inputMatcher returns a results.CollectOptions.IsInput, which reads the list of inputs when it is first called. The job's folder is
-// not known here, so a file is an input if it has an input's content, and its absolute path ends with that input's. A match by path
-// alone, or by base name and content, is uncertain.
-func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (isInput, certain bool) {
-	type file struct {
-		name    string      // a whole path, or "/" and a base name
-		content jobs.Digest // may be zero for a whole path
-	}
-	load := sync.OnceValues(func() (map[file]bool, error) {
+// inputKey identifies an input.
+type inputKey struct {
+	name    string      // a whole path, or "/" and a base name
+	content jobs.Digest // may be zero for a whole path
+}
+
+// lazyInputs returns a function that reads the job's list of inputs when it is first called.
+func (d *delivery) lazyInputs(ctx context.Context) func() (map[inputKey]bool, error) {
+	return sync.OnceValues(func() (map[inputKey]bool, error) {
 		inputs, err := d.source.Inputs(ctx)
 		if err != nil && d.hooks.Notify != nil {
 			d.hooks.Notify(notice.Warningf("no earlier file is removed, because the job's list of inputs cannot be read: %v", err))
 		}
-		files := map[file]bool{}
+		files := map[inputKey]bool{}
 		for _, in := range inputs {
-			files[file{name: in.Path}], files[file{in.Path, in.Blob.Digest}], files[file{"/" + path.Base(in.Path), in.Blob.Digest}] = true, true, true
+			for _, key := range []inputKey{{name: in.Path}, {in.Path, in.Blob.Digest}, {"/" + path.Base(in.Path), in.Blob.Digest}} {
+				files[key] = true
+			}
 		}
 		return files, err
 	})
+}
+
+// inputMatcher returns a results.CollectOptions.IsInput. The job's folder may not be known here, so a file is an input if it has an
+// input's content, and its absolute path ends with that input's. A match by path alone, or by base name and content, is uncertain.
+func (d *delivery) inputMatcher(load func() (map[inputKey]bool, error)) func(string, jobs.Digest) (isInput, certain bool) {
 	return func(name string, content jobs.Digest) (isInput, certain bool) {
 		files, err := load()
 		absolute, pathErr := filepath.Abs(filepath.Join(d.options.Collect, name))
 		for rest, more := filepath.ToSlash(absolute), true; more && !isInput; _, rest, more = strings.Cut(rest, "/") {
-			isInput = files[file{rest, content}]
+			isInput = files[inputKey{rest, content}]
 		}
-		return isInput, isInput || cmp.Or(err, pathErr) == nil && !files[file{name: name}] && !files[file{"/" + path.Base(name), content}]
+		return isInput, isInput || cmp.Or(err, pathErr) == nil && !files[inputKey{name: name}] && !files[inputKey{"/" + path.Base(name), content}]
 	}
 }
 

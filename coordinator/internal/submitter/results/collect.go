@@ -35,7 +35,7 @@ type CollectOptions struct {
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
 	// Replace keeps an input that the user has changed. A file that is older than Submitted counts as an earlier result instead.
 	Submitted time.Time
-	// Unsent is nil unless the target is the job's folder. Without IsInput, every file there counts as unsent.
+	// Unsent is nil unless the target is the job's folder.
 	Unsent *UnsentOptions
 	// Protection limits Replace.
 	Protection Protection
@@ -108,6 +108,8 @@ type collection struct {
 	files   fileList
 	earlier []earlierFile // sorted by key
 	result  Collected
+
+	updatedInputs map[[2]string]string // see updatedInputLike; nil until it is needed
 }
 
 func (c *collection) deliverAll() error {
@@ -173,14 +175,15 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 
 // write is the end of deliver. existing is the target's different file at that path, or nil.
 func (c *collection) write(file *unitFile, existing fs.FileInfo, difference string) (reason string, replaceable bool, err error) {
-	var isAtRisk bool
+	var needsBackup bool
 	if existing != nil {
-		old, err := c.examine(file, existing)
-		if old.isChangedInput || err != nil {
+		if file.overwrote, err = c.isUsersFile(file); err != nil {
+			return "", false, err
+		}
+		if changed, err := c.isChangedInput(file, existing); changed || err != nil {
 			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, err
 		}
-		file.overwrote = old.isUsers
-		isAtRisk = c.options.Unsent != nil && difference == otherContent && !old.isInput && c.noteUnsent(file.path)
+		needsBackup = c.options.Unsent != nil && difference == otherContent && c.noteUnsent(file.path)
 		if !c.options.Replace {
 			return difference, true, nil
 		}
@@ -188,7 +191,7 @@ func (c *collection) write(file *unitFile, existing fs.FileInfo, difference stri
 	if changed, err := c.findProtected(file); changed != "" || err != nil {
 		return fmt.Sprintf("%.200q has changed here since the job was submitted", changed), true, err
 	}
-	if isAtRisk {
+	if needsBackup {
 		if err := c.backUp(file.path, existing); err != nil {
 			return "", false, err
 		}
@@ -202,26 +205,24 @@ func (c *collection) write(file *unitFile, existing fs.FileInfo, difference stri
 	return "", false, nil
 }
 
-// existingFile describes the target's file at a result's path.
-type existingFile struct {
-	isUsers        bool // it is anything but an unchanged file that Collect has created
-	isInput        bool
-	isChangedInput bool // the user has changed it since the units got their copy
+// isUsersFile reports whether the existing file at a result's path is anything but an unchanged file that Collect has created.
+func (c *collection) isUsersFile(file *unitFile) (bool, error) {
+	old := c.findEarlier(file.key)
+	if old == nil {
+		return true, nil
+	}
+	digest, err := digestOf(c.target.root.Open, file.path)
+	return digest != old.digest, err
 }
 
-func (c *collection) examine(file *unitFile, info fs.FileInfo) (e existingFile, _ error) {
+// isChangedInput reports whether the user has changed the input at a result's path since the units got their copy.
+func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool, error) {
+	if !file.overwrote || c.options.IsInput == nil || existing.ModTime().Before(c.options.Submitted) {
+		return false, nil
+	}
 	digest, err := digestOf(c.target.root.Open, file.path)
-	if err != nil {
-		return e, err
-	}
-	earlier := c.findEarlier(file.key)
-	if e.isUsers = earlier == nil || digest != earlier.digest; c.options.IsInput == nil {
-		return e, nil
-	}
-	var certain bool // It is uncertain if an input has this path, but another content.
-	e.isInput, certain = c.options.IsInput(file.path, digest)
-	e.isChangedInput = e.isUsers && !certain && !info.ModTime().Before(c.options.Submitted)
-	return e, nil
+	_, certain := c.options.IsInput(file.path, digest) // It is uncertain if an input has this path, but another content.
+	return !certain, err
 }
 
 const otherContent = "a file with other content is already there"

@@ -1,34 +1,46 @@
 package results
 
 import (
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-
-	"idlegrid/jobs"
 )
 
-func TestCollectKeepsTheFilesThatUnitsLookedFor(t *testing.T) {
-	c := newCollector(t)
-	for _, name := range []string{"b.json", "c.json", "input.json", "plot.png"} {
-		c.write(name, "old")
+func TestCollectSavesTheFilesAtRisk(t *testing.T) {
+	const files = "a.0=1 b.1=1 in.csv=1 new.0=1 out.csv=1 same.0=old"
+	for name, c := range map[string]struct {
+		options UnsentOptions
+		sent    string
+		want    Unsent
+		saved   string
+	}{
+		"no evidence":          {want: Unsent{Files: []string{"a.0", "b.1", "in.csv", "out.csv"}}},
+		"looked for":           {UnsentOptions{Rewritten: []string{"new.0"}}, "in.csv", Unsent{[]string{"a.0", "b.1", "out.csv"}, LookedFor("new.0"), "z"}, "a.0 b.1 out.csv"},
+		"another unit's input": {UnsentOptions{Rewritten: []string{"a.0"}}, "a.0 b.1", Unsent{[]string{"a.0", "b.1", "in.csv", "out.csv"}, LookedFor("a.0"), "z"}, "a.0 b.1 in.csv out.csv"},
+		"only some are sent":   {UnsentOptions{}, "b.1", Unsent{[]string{"a.0", "in.csv", "out.csv"}, `a unit updated its input "b.1", but no unit got "a.0"`, "z"}, "a.0"},
+		"provisional":          {UnsentOptions{BackUpAll: true}, "a.0 b.1", Unsent{[]string{"in.csv", "out.csv"}, "", "z"}, "in.csv out.csv"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := newCollector(t)
+			for name := range strings.FieldsSeq("a.0 b.1 in.csv out.csv same.0") {
+				to.write(name, "old")
+			}
+			c.options.BackupFolder, c.options.IsSent = "z", func(name string) bool { return slices.Contains(strings.Fields(c.sent), name) }
+			to.options.Replace, to.options.Unsent = true, &c.options
+			to.collect(Collected{Files: 6, Unsent: c.want}, files)
+			to.collect(Collected{Files: 6, Unsent: c.want}, strings.ReplaceAll(strings.ReplaceAll(files, "=1", "=2"), "new.0=2", "new.0=1"))
+			saved, err := filepath.Glob(filepath.Join(to.target, "z", "*"))
+			for i, backup := range saved {
+				if saved[i] = filepath.Base(backup); contentOf(backup) != "old" {
+					t.Errorf("%s is not the first version", backup)
+				}
+			}
+			if got := strings.Join(saved, " "); got != c.saved || err != nil {
+				t.Errorf("saved %q, %v", got, err)
+			}
+		})
 	}
-	c.write("same.json", "1")
-	c.options.Unsent = &UnsentOptions{Rewritten: []string{"a.json", "c.json"}, BackupFolder: "backup"}
-	c.options.IsInput = func(name string, _ jobs.Digest) (isInput, certain bool) { return name == "input.json", true }
-	const files = "a.json=1 b.json=1 c.json=1 input.json=1 plot.png=1 same.json=1"
-	want := Collected{Files: 2, Unsent: Unsent{Files: []string{"b.json", "c.json", "plot.png"}, AtRisk: []string{"b.json", "c.json"}, Example: "c.json"}}
-	for _, name := range []string{"b.json", "c.json", "input.json", "plot.png"} {
-		want.Withheld = append(want.Withheld, Withheld{name, otherContent, true})
-	}
-	c.collect(want, files)
-	c.has("a.json=1 b.json=old c.json=old input.json=old plot.png=old same.json=1")
-
-	c.options.Replace, want.Files, want.Withheld, want.Unsent.BackupFolder = true, 6, nil, "backup"
-	c.collect(want, files)
-	c.has("a.json=1 b.json=1 backup/ backup/b.json=old backup/c.json=old c.json=1 input.json=1 plot.png=1 same.json=1")
-
-	want.Unsent = Unsent{Files: []string{"b.json"}, AtRisk: []string{"b.json"}, Example: "a.json", BackupFolder: "backup"}
-	c.collect(want, "a.json=1 b.json=2 c.json=1 input.json=1 plot.png=1 same.json=1")
-	c.has("a.json=1 b.json=2 backup/ backup/b.json=old backup/c.json=old c.json=1 input.json=1 plot.png=1 same.json=1")
 }
 
 func TestCollectOverwritesNothingWithoutItsBackup(t *testing.T) {

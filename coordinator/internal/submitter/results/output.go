@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"path"
+	"strings"
 
 	"idlegrid/jobs"
 )
@@ -36,7 +37,8 @@ func (f *Folder) readStderr(unit uint64, limit int64) ([]byte, error) {
 	return tail, errors.Join(err, r.Close())
 }
 
-// CopyOutput writes a unit's standard output, and its standard error without its jobs.Effects, if the folder has the unit.
+// CopyOutput writes a unit's standard output, and its standard error without its jobs.Effects and jobs.KilledProcesses, if the
+// folder has the unit.
 func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
 	copyFile := func(name string, w io.Writer) error {
 		r, err := f.root.Open(path.Join(unitFolder(unit), name))
@@ -51,6 +53,9 @@ func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
 		return err
 	}
 	_, text := jobs.CutEffects(messages.Bytes())
+	if message := jobs.OmissionIn(text); strings.HasPrefix(message, jobs.KilledProcesses) { // One warning covers all units.
+		text = text[:len(text)-len(jobs.OmissionLine(message))]
+	}
 	_, err := stderr.Write(text)
 	return err
 }

@@ -7,10 +7,8 @@ import (
 	"os"
 
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
-	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
@@ -127,22 +125,4 @@ func withValues(names []string) unsent.Environment {
 		env.Set(name, os.Getenv(name))
 	}
 	return env
-}
-
-func (h *handle) collect(start header) (collectEvent, error) {
-	scratch, err := os.MkdirTemp(h.server.temp, "collect-")
-	if err != nil {
-		return collectEvent{}, err
-	}
-	collected, err := results.CollectTree(h.Path, h.Into, scratch, results.CollectOptions{
-		Replace: h.Replace, Unsent: &results.UnsentOptions{Rewritten: h.Rewritten, BackupFolder: h.server.backups},
-	})
-	e := collectEvent{start, make([]withheldFile, len(collected.Withheld)), warnings.OfUnsent(collected.Unsent, "").Text}
-	for i, file := range collected.Withheld {
-		e.Withheld[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
-	}
-	if err == nil {
-		err = h.server.rememberOutputs(os.DirFS(h.Path), h.Into, e.Withheld)
-	}
-	return e, errors.Join(err, os.RemoveAll(scratch))
 }

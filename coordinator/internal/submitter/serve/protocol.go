@@ -56,6 +56,7 @@ type request struct {
 	Into         string   `json:"into"`
 	Replace      bool     `json:"replace"`
 	Rewritten    []string `json:"rewritten"`
+	Provisional  bool     `json:"provisional"`
 }
 
 // fileRequests returns the requests about the user's files, which older servers lack.

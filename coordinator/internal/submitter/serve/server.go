@@ -53,19 +53,20 @@ type Options struct {
 }
 
 type server struct {
-	backend   Backend
-	out       *output
-	warn      func(error)
-	answers   offer.Answers
-	temp      string        // has the scratch folder and the handles' results folders
-	backups   string        // see results.UnsentOptions.BackupFolder
-	checkPool chan struct{} // asks for a count of the cores
-	work      sync.WaitGroup
+	backend      Backend
+	out          *output
+	warn         func(error)
+	answers      offer.Answers
+	temp         string        // has the scratch folder and the handles' results folders
+	backupFolder string        // see results.UnsentOptions
+	checkPool    chan struct{} // asks for a count of the cores
+	work         sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below, and handle.closing
-	handles map[string]*handle
-	outputs map[string][]string // see rememberOutputs
-	exiting bool
+	mu          sync.Mutex // guards the fields below, and handle.closing
+	handles     map[string]*handle
+	outputs     map[string][]string // see rememberOutputs
+	needsBackup map[string]bool     // by the folders that have a backup; see noteBackup
+	exiting     bool
 }
 
 // Run serves requests until the input ends, the output breaks or ctx ends. If it cannot start, the error is also its only event.
@@ -73,7 +74,7 @@ type server struct {
 func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
-		handles: map[string]*handle{}, outputs: map[string][]string{}, backups: results.NewBackupFolder(),
+		handles: map[string]*handle{}, outputs: map[string][]string{}, backupFolder: results.NewBackupFolder(), needsBackup: map[string]bool{},
 	}
 	defer s.out.close()
 	if s.backend, err = o.Open(ctx); err != nil {
@@ -93,6 +94,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		Cache: filepath.Dir(s.temp), Requests: fileRequests(),
 	})
 	defer s.recordOutputs()
+	defer s.removeProvisionalBackups()
 	return s.serve(ctx, o.In, cores)
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/bmatcuk/doublestar/v4"
+
 	"idlegrid/jobs"
 )
 
@@ -15,7 +17,7 @@ const (
 	// maxWritten bounds Review.Written, apart from the files that settle a mention.
 	maxWritten = 1000
 	// maxNamedInputs bounds the result of AsInputs.
-	maxNamedInputs = 3
+	maxNamedInputs = 10
 )
 
 // Review compares what a job's units did with the job's folder. It only describes: a file is never sent because a PC named it. It
@@ -90,18 +92,25 @@ func (r *Review) Rewritten() (names []string) {
 	return slices.Compact(names)
 }
 
-// AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for many files of one
-// kind, except in the top folder, where it would cover too much. If that leaves too many, the result is the whole folder.
+// AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for several files if
+// it covers no others. If that leaves too many inputs, the result is the whole folder.
 func (r *Review) AsInputs(files []string) (inputs []Missing) {
-	names := files
-	if len(files) > maxNamedInputs {
-		names = slices.Sorted(maps.Keys(PatternsOf(files)))
-		if len(names) > maxNamedInputs || slices.ContainsFunc(names, func(glob string) bool { return path.Dir(glob) == "." }) {
+	byGlob := map[string][]string{}
+	for _, name := range files {
+		glob := path.Join(escape(path.Dir(name)), "*"+escape(jobs.ExtensionOf(name)))
+		byGlob[glob] = append(byGlob[glob], name)
+	}
+	for _, glob := range slices.Sorted(maps.Keys(byGlob)) {
+		names := byGlob[glob]
+		if all, err := doublestar.Glob(os.DirFS(r.Dir), glob); err == nil && len(all) == len(names) && len(names) > 1 && glob != "*" {
+			names = []string{glob}
+		}
+		if len(inputs)+len(names) > maxNamedInputs {
 			return []Missing{{Kind: File, Name: "."}}
 		}
-	}
-	for _, name := range names {
-		inputs = append(inputs, r.observedFile(name, ""))
+		for _, name := range names {
+			inputs = append(inputs, r.observedFile(name, ""))
+		}
 	}
 	return inputs
 }

@@ -154,15 +154,16 @@ func TestRewrittenHasOnlyReturnedFiles(t *testing.T) {
 
 func TestAsInputsNamesFewFilesAndNoPrivateOne(t *testing.T) {
 	for files, want := range map[string]string{
-		"a.txt out/a.csv":                         "a.txt out/a.csv",
-		"out/a.csv out/b.csv out/c.csv out/d.csv": "out/*.csv",
-		"a.csv b.csv c.csv d.csv":                 ".",
-		"a/x.csv b/x.csv c/x.csv d/x.csv":         ".",
-		"token.json a.txt":                        "a.txt",
-		"o/token.json o/a.json o/b.json o/c.json": "",
+		"a.txt out/a.csv":                             "a.txt out/a.csv",
+		"out/a.csv out/b.csv a.sum b.sum":             "*.sum out/*.csv",
+		"out/rate_0.1 out/rate_0.2":                   "out/*",
+		"a.dat b.dat":                                 "a.dat b.dat",
+		"a/x b/x c/x d/x e/x f/x g/x h/x i/x j/x k/x": ".",
+		"token.json a.txt":                            "a.txt",
+		"o/token.json o/a.json":                       "",
 	} {
 		var names []string
-		for _, m := range (&Review{Dir: newFolder(t, files)}).AsInputs(strings.Fields(files)) {
+		for _, m := range (&Review{Dir: newFolder(t, files+" other.dat")}).AsInputs(strings.Fields(files)) {
 			if m.Kind == File {
 				names = append(names, m.Name)
 			}

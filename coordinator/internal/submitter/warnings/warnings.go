@@ -83,20 +83,17 @@ func (j Job) OfRun(subject string, stderr []byte) []Warning {
 	return j.missingPrograms(missing, func(results.Notice) string { return subject })
 }
 
-// OfUnsent returns the warning about the user's files that units have looked for, and that their results overwrite. Its text is empty
-// if there are none. The caller adds the remedy. dir is the folder into which the results were collected.
+// OfUnsent returns the warning about the user's files that the units would have read, and that their results overwrite. Its text is
+// empty if there is no evidence of that. The caller adds the remedy. dir is the folder into which the results were collected.
 func OfUnsent(u results.Unsent, dir string) Warning {
-	if len(u.AtRisk) == 0 {
+	if u.Evidence == "" {
 		return Warning{}
 	}
-	files, backup := "that file", ""
-	if len(u.AtRisk) > 1 || u.AtRisk[0] != u.Example {
-		files = program.Count(len(u.AtRisk), "such file")
-	}
+	var backup string
 	if u.BackupFolder != "" {
-		backup = ", which are saved in " + filepath.Join(dir, u.BackupFolder)
+		backup = " (saved in " + filepath.Join(dir, u.BackupFolder) + ")"
 	}
-	return warningf("overwritten", "a unit looked for %.200q but did not get it, so the results may lack the earlier contents of %s%s", u.Example, files, backup)
+	return warningf("overwritten", "%s, so the results may lack the contents of your earlier files%s", u.Evidence, backup)
 }
 
 // subject names the units that a notice covers.
