@@ -62,6 +62,8 @@ type Call struct {
 	PythonPath string
 	// IsExecuted is set if Script is started by its own name, and so needs the executable bit.
 	IsExecuted bool
+	// SkipsProfile and SkipsEnviron are set if R's options keep it from reading the user's .Rprofile or .Renviron.
+	SkipsProfile, SkipsEnviron bool
 }
 
 // Command has the words of one program, without those of the command that it wraps.

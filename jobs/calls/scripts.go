@@ -40,6 +40,9 @@ func (r *reader) runInterpreter(p interpreter, words []string, isShebang bool) {
 	if p.language == Python || p.language == R {
 		call.Dir, call.PythonPath = r.locate("."), strings.Join(r.localFolders("PYTHONPATH"), ":")
 	}
+	if options := words[:found.rest]; p.language == R {
+		call.SkipsProfile, call.SkipsEnviron = hasAny(options, "--vanilla --no-init-file"), hasAny(options, "--vanilla --no-environ")
+	}
 	switch {
 	case found.source == fromScript:
 		call.Script = r.findScript(found.text)

@@ -7,6 +7,7 @@ package tools
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -17,6 +18,8 @@ type Tool struct {
 	Programs []string
 	// Difference is one sentence about the parts that Debian's build has and these packages lack. It is empty if none is known.
 	Difference string
+	// differsFrom is the first major version to which Difference applies, or 0.
+	differsFrom int
 
 	versionOption string
 	banner        string            // a regular expression for the output of versionOption; its group is the version
@@ -50,7 +53,8 @@ func All() []Tool {
 			Programs:      names("pdftotext pdftoppm pdftocairo pdftohtml pdftops pdfinfo pdfimages pdffonts pdfseparate pdfunite"),
 			versionOption: "-v", banner: `^pdf\w+ version (\S+)\s+Copyright .* Poppler`,
 			// poppler-data is installed, but the relocated library does not find it.
-			Difference: "from version 25.02, conda-forge's Poppler finds no CMaps, so it can omit Chinese, Japanese and Korean text",
+			Difference:  "from version 25.02, conda-forge's Poppler finds no CMaps, so it can omit Chinese, Japanese and Korean text",
+			differsFrom: 25,
 		},
 		{
 			Package: "ghostscript", Programs: names("gs ps2pdf pdf2ps"), versionOption: "-v", banner: `^\w+ Ghostscript (\S+)`,
@@ -89,6 +93,15 @@ func All() []Tool {
 			ambiguous: names("dot"), marks: names("gvParseArgs"),
 		},
 	}
+}
+
+// DifferenceIn returns Difference, or "" if it does not apply to a version. An empty version is unknown.
+func (t Tool) DifferenceIn(version string) string {
+	text, _, _ := strings.Cut(version, ".")
+	if major, err := strconv.Atoi(text); err == nil && major < t.differsFrom {
+		return ""
+	}
+	return t.Difference
 }
 
 // Lookup returns the tool that has a program of exactly this name. A path matches nothing.

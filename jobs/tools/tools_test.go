@@ -69,3 +69,12 @@ func TestInstalled(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferenceAppliesFromAVersion(t *testing.T) {
+	poppler, _ := Lookup("pdftotext")
+	for version, want := range map[string]bool{"22.12.0": false, "25.02.0": true, "26": true, "": true} {
+		if got := poppler.DifferenceIn(version); (got != "") != want {
+			t.Errorf("%q: got %q", version, got)
+		}
+	}
+}

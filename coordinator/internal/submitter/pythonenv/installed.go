@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,4 +49,15 @@ func readOptional(root fs.FS, name string) ([]byte, error) {
 		return nil, nil
 	}
 	return data, err
+}
+
+var venvVersion = regexp.MustCompile(`(?m)^version(?:_info)? *= *(\d+\.\d+)`)
+
+// Version returns the minor version of a venv's Python, such as 3.12, or "" if that is unknown.
+func (e *Environment) Version() string {
+	settings, _ := os.ReadFile(filepath.Join(e.Dir, "pyvenv.cfg")) // Other environments have none.
+	if match := venvVersion.FindSubmatch(settings); match != nil {
+		return string(match[1])
+	}
+	return ""
 }

@@ -78,9 +78,11 @@ func (d description) origin() string {
 		return "GitHub"
 	case containsAny(source, "git", "bitbucket") && !strings.Contains(source, "bioc"):
 		return "a Git repository"
-	case strings.Contains(source, "url") && !cranURL.MatchString(strings.ToLower(d.field("RemoteUrl"))):
+	case strings.Contains(source, "url") && cranURL.MatchString(strings.ToLower(d.field("RemoteUrl"))):
+		return "" // remotes rebuilds such a package, but does not change it.
+	case strings.Contains(source, "url"):
 		return "a URL"
-	case slices.ContainsFunc(strings.Fields(source), isOtherSource) && !containsAny(source, "bioc", "url"):
+	case slices.ContainsFunc(strings.Fields(source), isOtherSource) && !strings.Contains(source, "bioc"):
 		return "a local folder or file"
 	case d.wasRebuilt():
 		return "a rebuilt copy of its source"

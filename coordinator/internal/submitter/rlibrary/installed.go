@@ -40,17 +40,15 @@ type Package struct {
 const maxProjectFile = 16 << 20
 
 // Installed returns the version of the user's R, and those of the given packages that Rscript would load in a project's folder.
-// LockFile stands in only if that is unknown. The result is nil if there is neither that file nor an Rscript on PATH.
+// LockFile stands in only if that is unknown. The result is nil if there is neither that file nor an Rscript on PATH. If only
+// that file cannot be read, the error comes with a result.
 //
 // It starts R once, and runs no code of the project; see findLibraries.
-func Installed(ctx context.Context, projectDir string, packages []string) (*Installation, error) {
-	locked, err := readLock(projectDir, packages)
-	if err != nil {
-		return nil, err
-	}
-	r, err := findLibraries(ctx, projectDir)
+func Installed(ctx context.Context, project Project, packages []string) (*Installation, error) {
+	locked, lockErr := readLock(project.Dir, packages)
+	r, err := project.findLibraries(ctx)
 	if errors.Is(err, exec.ErrNotFound) {
-		return locked, nil
+		return locked, lockErr
 	} else if err != nil {
 		return nil, fmt.Errorf("ask Rscript for its libraries: %w", err)
 	}
@@ -71,7 +69,7 @@ func Installed(ctx context.Context, projectDir string, packages []string) (*Inst
 			found.Packages[name], todo = d.describe(library), append(todo, d.dependencies()...)
 		}
 	}
-	return found, nil
+	return found, lockErr
 }
 
 // readLock returns nil if the project has no LockFile.

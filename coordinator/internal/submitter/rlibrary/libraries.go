@@ -20,73 +20,128 @@ import (
 
 const (
 	queryTimeout = 20 * time.Second
-	// query prints R's version, platform and library folders. The marks separate them from any output of the user's profile.
-	query = `writeLines(c("<idlegrid>", as.character(getRversion()), R.version$platform, enc2utf8(.libPaths()), "</idlegrid>"), useBytes = TRUE)` + "\n"
+	// query prints the fields of libraries, between marks that separate them from any output of the user's profile. It applies the
+	// project's .Renviron only after R has started, because some variables make R run a file at its start.
+	query = `local({
+	if (nzchar(file <- Sys.getenv("IDLEGRID_RENVIRON"))) {
+		before <- Sys.getenv(c("R_LIBS", "R_LIBS_USER"))
+		readRenviron(file)
+		setwd(dirname(file))
+		now <- Sys.getenv(names(before))
+		added <- unlist(strsplit(now[now != before], .Platform$path.sep))
+		.libPaths(c(vapply(added, .expand_R_libs_env_var, ""), .libPaths()))
+	}
+	cache <- tryCatch(file.path(tools::R_user_dir("renv", "cache"), "library"), error = function(e) "")
+	renv <- Sys.getenv(c("RENV_PROFILE", "RENV_PATHS_LIBRARY", "RENV_PATHS_LIBRARY_ROOT"))
+	answer <- c(as.character(getRversion()), R.version$platform, renv[1], path.expand(c(renv[2:3], cache)), .libPaths())
+	writeLines(c("<idlegrid>", enc2utf8(answer), "</idlegrid>"), useBytes = TRUE)
+})
+`
+	queryFields = 6 // before the folders
 )
 
 var (
-	choosesLibrary = regexp.MustCompile(`(?m)^[^#\n]*(\.libPaths\([^)]|\blib\.loc *=|packrat/init\.R|\brenv::(load|activate|use)\()`)
+	choosesLibrary = regexp.MustCompile(`(?m)^[^#\n]*(\.libPaths\([^)]|\blib\.loc *=|packrat/init\.R|\brenv::(load|activate|use)\(|\bRENV_(PROFILE|PATHS_LIBRARY))`)
 	activatesRenv  = regexp.MustCompile(`(?m)^[^#\n]*renv/activate\.R`)
+	namesProfile   = regexp.MustCompile(`(?m)^[^#\n]*\.Rprofile`)
 	choosesProfile = regexp.MustCompile(`(?m)^[^#\n]*\bR_PROFILE`)
 )
 
 // ChoosesLibrary reports whether R code names a folder of packages, so that Installed may describe other packages than it loads.
 func ChoosesLibrary(code string) bool { return choosesLibrary.MatchString(code) }
 
+// Project describes how Rscript is started.
+type Project struct {
+	Dir                        string
+	SkipsProfile, SkipsEnviron bool // as with --vanilla
+}
+
 // libraries describes where Rscript finds packages.
 type libraries struct {
 	version, platform string
-	folders           []string // in the order of the search; the last is R's own
-	lacksRenvLibrary  bool     // the project uses renv, but its library was not found
-	doubt             string   // see Installation
+	// These are renv's variables, and the folder in which it keeps the libraries of projects that are packages.
+	renvProfile, renvLibrary, renvRoot, renvCache string
+
+	folders          []string // in the order of the search; the last is R's own
+	lacksRenvLibrary bool     // the project uses renv, but its library was not found
+	doubt            string   // see Installation
 }
 
-// findLibraries asks Rscript in the project's folder. R then reads the project's .Renviron, which is data, and the user's own profile.
-// It does not run the project's .Rprofile, so the library that renv activates there is searched for instead.
-func findLibraries(ctx context.Context, projectDir string) (l libraries, err error) {
-	profile, hasProfile, profileErr := readProjectFile(filepath.Join(projectDir, ".Rprofile"))
-	variables, _, variablesErr := readProjectFile(filepath.Join(projectDir, ".Renviron"))
+// findLibraries asks Rscript in an empty folder, so that it runs the user's own profile, but no code of the project. The library that
+// renv activates in the project's .Rprofile is searched for instead.
+func (p Project) findLibraries(ctx context.Context) (l libraries, err error) {
+	if p.Dir, err = filepath.Abs(p.Dir); err != nil {
+		return l, err
+	}
+	environ := filepath.Join(p.Dir, ".Renviron")
+	profile, hasProfile, profileErr := readProjectFile(filepath.Join(p.Dir, ".Rprofile"))
+	variables, hasVariables, variablesErr := readProjectFile(environ)
 	if err := cmp.Or(profileErr, variablesErr); err != nil {
 		return l, err
 	}
 	var options []string
-	namesProfile := choosesProfile.Match(variables)
-	if hasProfile = hasProfile && os.Getenv("R_PROFILE_USER") == ""; namesProfile {
-		options = []string{"--no-init-file", "--no-site-file"}
-	} else if hasProfile { // It takes the place of the user's.
-		options = []string{"--no-init-file"}
+	if p.SkipsEnviron {
+		options = []string{"--no-environ"}
 	}
-	if l, err = askR(ctx, projectDir, options); err != nil {
+	if p.SkipsEnviron || !hasVariables {
+		environ, variables = "", nil
+	}
+	if named := os.Getenv("R_PROFILE_USER"); p.SkipsProfile || named != "" && named != ".Rprofile" {
+		profile, hasProfile = nil, false
+	}
+	if p.SkipsProfile || hasProfile && !namesProfile.Match(profile) { // The project's profile replaces the user's, unless it sources that.
+		options = append(options, "--no-init-file")
+	}
+	if l, err = askR(ctx, environ, options); err != nil {
 		return l, err
 	}
-	if hasProfile && activatesRenv.Match(profile) {
-		l.useRenv(projectDir)
+	if activatesRenv.Match(profile) {
+		err = l.useRenv(p.Dir)
 	}
-	if namesProfile {
+	if choosesProfile.Match(variables) && !p.SkipsProfile {
 		l.doubt = ".Renviron chooses a profile"
-	} else if hasProfile && choosesLibrary.Match(profile) {
+	} else if choosesLibrary.Match(profile) {
 		l.doubt = ".Rprofile chooses its own R library"
 	}
-	return l, nil
+	return l, err
 }
 
 // useRenv replaces the folders by the project's library and R's own, as renv does.
-func (l *libraries) useRenv(projectDir string) {
-	root := cmp.Or(os.Getenv("RENV_PATHS_LIBRARY"), filepath.Join("renv", "library"))
-	if !filepath.IsAbs(root) {
-		root = filepath.Join(projectDir, root)
+func (l *libraries) useRenv(projectDir string) error {
+	chosen, _, err := readProjectFile(filepath.Join(projectDir, "renv", "profile"))
+	if err != nil {
+		return err
+	}
+	var profile string
+	if name := cmp.Or(l.renvProfile, strings.TrimSpace(string(chosen))); name != "" && name != "default" {
+		profile = filepath.Join("profiles", name, "renv")
+	}
+	type place struct{ root, glob string }
+	shared := filepath.Base(projectDir) + "-????????" // A hash of the project's path ends its name.
+	places := []place{{filepath.Join("renv", profile, "library"), "."}, {filepath.Join(l.renvCache, profile), shared}}
+	if l.renvLibrary != "" {
+		places = []place{{filepath.Join(l.renvLibrary, profile), "."}}
+	} else if l.renvRoot != "" {
+		places = []place{{filepath.Join(l.renvRoot, profile), shared}}
 	}
 	own := path.Join("R-"+strings.TrimSuffix(l.version, path.Ext(l.version)), l.platform)
-	for _, pattern := range []string{path.Join("*", own), own} { // With R 4.4 or later, a folder for the operating system comes first.
-		if found, err := fs.Glob(os.DirFS(root), pattern); err == nil && len(found) == 1 {
-			l.folders = []string{filepath.Join(root, found[0]), l.folders[len(l.folders)-1]}
-			return
+	for _, p := range places {
+		if !filepath.IsAbs(p.root) {
+			p.root = filepath.Join(projectDir, p.root)
+		}
+		for _, system := range []string{"*", "."} { // With R 4.4 or later, a folder for the operating system comes first.
+			if found, err := fs.Glob(os.DirFS(p.root), path.Join(p.glob, system, own)); err == nil && len(found) == 1 {
+				l.folders = []string{filepath.Join(p.root, found[0]), l.folders[len(l.folders)-1]}
+				return nil
+			}
 		}
 	}
-	l.lacksRenvLibrary, l.doubt = true, ".Rprofile activates renv, but "+filepath.ToSlash(root)+" has no library for your R"
+	l.lacksRenvLibrary, l.doubt = true, ".Rprofile activates renv, but its library for your R was not found"
+	return nil
 }
 
-func askR(ctx context.Context, projectDir string, options []string) (l libraries, err error) {
+// askR runs the query. environ is the path of a .Renviron, or empty.
+func askR(ctx context.Context, environ string, options []string) (l libraries, err error) {
 	program, err := exec.LookPath("Rscript")
 	if err != nil {
 		return l, err
@@ -97,18 +152,15 @@ func askR(ctx context.Context, projectDir string, options []string) (l libraries
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
 	// A file avoids the quoting of Rscript -e, which differs on Windows.
-	script, err := filepath.Abs(filepath.Join(dir.Path, "query.R"))
-	if err != nil {
-		return l, err
-	}
-	if err := os.WriteFile(script, []byte(query), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir.Path, "query.R"), []byte(query), 0o600); err != nil {
 		return l, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, append(options, "--default-packages=NULL", script)...)
-	cmd.Dir, cmd.Stderr, cmd.WaitDelay = projectDir, &stderr, time.Second
+	cmd := exec.CommandContext(ctx, program, append(options, "--default-packages=NULL", "query.R")...)
+	cmd.Env = append(os.Environ(), "IDLEGRID_RENVIRON="+environ)
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir.Path, &stderr, time.Second
 	out, err := cmd.Output()
 	if ctx.Err() != nil {
 		return l, ctx.Err()
@@ -118,8 +170,11 @@ func askR(ctx context.Context, projectDir string, options []string) (l libraries
 	_, answer, _ := strings.Cut(strings.ReplaceAll(string(out), "\r\n", "\n"), "<idlegrid>\n")
 	answer, _, isComplete := strings.Cut(answer, "\n</idlegrid>")
 	lines := strings.Split(answer, "\n")
-	if !isComplete || len(lines) < 3 {
+	if !isComplete || len(lines) <= queryFields {
 		return l, fmt.Errorf("unexpected output %.300q", out)
 	}
-	return libraries{version: lines[0], platform: lines[1], folders: lines[2:]}, nil
+	return libraries{
+		version: lines[0], platform: lines[1], renvProfile: lines[2], renvLibrary: lines[3], renvRoot: lines[4], renvCache: lines[5],
+		folders: lines[queryFields:],
+	}, nil
 }

@@ -3,6 +3,7 @@ package software
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,10 +18,11 @@ import (
 const maxNamesakes = 5
 
 // buildDifferences returns how conda-forge's builds of the table's programs differ from the common ones.
-func buildDifferences(programs []program) (sentences []string) {
+func buildDifferences(programs []program, set environment.Set) (sentences []string) {
 	for _, p := range programs {
-		if tool, _ := tools.Lookup(p.name); p.origin == fromTable && tool.Difference != "" && !slices.Contains(sentences, tool.Difference) {
-			sentences = append(sentences, tool.Difference)
+		tool, _ := tools.Lookup(p.name)
+		if sentence := tool.DifferenceIn(set.Versions[tool.Package]); p.origin == fromTable && sentence != "" && !slices.Contains(sentences, sentence) {
+			sentences = append(sentences, sentence)
 		}
 	}
 	return sentences
@@ -42,16 +44,29 @@ func (s *survey) warnOfNamesakes(set environment.Set) {
 	}
 	replaced = nil
 	for _, name := range slices.Sorted(maps.Keys(s.r.installed)) {
-		// The operator may have installed a package of the system's library on every PC.
-		if p := s.r.installed[name]; p.Origin != "" && p.Origin != "Bioconductor" && !strings.HasPrefix(p.Library, "/usr/") {
+		if p := s.r.installed[name]; p.Origin != "" && p.Origin != "Bioconductor" && !s.mayReachPCs(name, p.Library) {
 			replaced = append(replaced, fmt.Sprintf("%s (from %s)", name, p.Origin))
 		}
 	}
 	s.warnOfReplaced("the PCs load their own R packages", replaced)
 }
 
+// mayReachPCs reports whether an installed R package belongs to the operating system, or is among the job's inputs.
+func (s *survey) mayReachPCs(name, library string) bool {
+	description := filepath.ToSlash(filepath.Join(library, name, "DESCRIPTION"))
+	isSent := func(input string) bool { return strings.Contains(input, "/") && strings.HasSuffix(description, "/"+input) }
+	return strings.HasPrefix(library, "/usr/lib/") || slices.ContainsFunc(s.spec.Inputs, isSent)
+}
+
 // originOf returns where the user's package is from, or "" if the job's package of that name is presumably the same code.
 func (s *survey) originOf(name string, set environment.Set) (string, error) {
+	isWheel := func(p environment.Package) bool {
+		project, _, _ := strings.Cut(p.Name, "-")
+		return strings.HasSuffix(p.Name, ".whl") && normalized(project) == normalized(name)
+	}
+	if slices.ContainsFunc(set.Packages, isWheel) { // It replaces conda's package.
+		return "", nil
+	}
 	own := s.own.of(name)
 	if own.origin != "" || !own.isImportable || own.isFromPip || set.Private {
 		return own.origin, nil
@@ -73,6 +88,6 @@ func (s *survey) warnOfReplaced(subject string, replaced []string) {
 	}
 	if len(replaced) > 0 {
 		s.Notify(notice.Warningf("%s in place of yours, which may be other code: %s", subject, strings.Join(replaced, ", ")).
-			WithHint("if you have changed such a package, send your code with the job, as a wheel or as files that your script loads"))
+			WithHint("if you have changed such a package, send your code with the job instead"))
 	}
 }

@@ -79,7 +79,7 @@ func atDesk(t *testing.T) {
 	}
 	put(t, "bin/gmx", "#!/bin/sh\n# wraps gmx")
 	put(t, "bin/pandoc", "#!/bin/sh\n# wraps pandoc")
-	put(t, "bin/Rscript", "#!/bin/sh\n# Rscript\nprintf '<idlegrid>\\n4.2.2\\nlinux\\n"+home+"/library\\n</idlegrid>'")
+	put(t, "bin/Rscript", "#!/bin/sh\n# Rscript\nprintf '<idlegrid>\\n4.2.2\\nlinux\\n\\n\\n\\n\\n"+home+"/library\\n</idlegrid>'")
 	for name, fields := range map[string]string{"yaml": "2.3.7", "bit64": "1.0", "MASS": "7.3-58", "ours": "1.0\nRemoteType: github"} {
 		put(t, "library/"+name+"/DESCRIPTION", rDescription(name, fields))
 	}

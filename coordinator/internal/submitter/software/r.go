@@ -50,8 +50,12 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	if names := s.r.names(); slices.Contains(names, "data.table") && !slices.Contains(names, "bit64") {
 		onDemand = []string{"bit64"} // Without it, sums of the large integers that fread returns are wrong.
 	}
-	own, err := rlibrary.Installed(ctx, s.spec.Dir, slices.Concat(s.r.names(), onDemand))
-	if err != nil || own == nil {
+	project, all := rlibrary.Project{Dir: s.spec.Dir}, s.spec.Followed().Calls
+	if i := slices.IndexFunc(all, func(c calls.Call) bool { return c.Language == calls.R }); i >= 0 {
+		project.SkipsProfile, project.SkipsEnviron = all[i].SkipsProfile, all[i].SkipsEnviron
+	}
+	own, err := rlibrary.Installed(ctx, project, slices.Concat(s.r.names(), onDemand))
+	if own == nil {
 		return err
 	}
 	s.r.Optional = append(s.r.Optional, onDemand...)
@@ -62,7 +66,7 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	if own.Locked != nil {
 		s.r.locked = own.Locked.Packages
 	}
-	return nil
+	return err
 }
 
 // scanR reads a job's R code, and its documents if that code can render them.
@@ -119,7 +123,10 @@ func (w *plan) addRPackages() {
 		switch version := w.own.of(inBioconda).version; {
 		case version != "" || w.listed.Versions[inBioconda] != "":
 			w.prefer(environment.Preferred{Name: inBioconda, Version: version, Channel: "bioconda"})
-		case w.prefers(condaName):
+		case w.prefers(condaName): // It is in the conda environment, but R may load it from another library.
+			inPlan := &w.preferred[slices.IndexFunc(w.preferred, func(p environment.Preferred) bool { return p.Name == condaName })]
+			inPlan.Version = cmp.Or(w.own.of(condaName).version, inPlan.Version)
+		case slices.Contains(w.foreign, name):
 		case own.Origin != "" && w.listed.Versions[condaName] == "": // A package of that name may be other code.
 			w.foreign = append(w.foreign, name)
 		default:

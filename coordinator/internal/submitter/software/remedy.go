@@ -29,7 +29,7 @@ func (w *plan) remedy(ctx context.Context) string {
 	if text, _ := w.describeLacking(solved); text != "" {
 		parts = append(parts, text)
 	}
-	return strings.Join(append(parts, buildDifferences(w.programs)...), "; ")
+	return strings.Join(append(parts, buildDifferences(w.programs, solved.set)...), "; ")
 }
 
 // specsOf returns the conda specs that give a solution, without the job's own. They include those for the pip requirements.

@@ -80,7 +80,7 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 	s.warnOfReplacedPython(solved)
 	s.reportVersions(solved.set, wanted.programs)
 	s.warnOfNamesakes(solved.set)
-	for _, difference := range buildDifferences(wanted.programs) {
+	for _, difference := range buildDifferences(wanted.programs, solved.set) {
 		s.warn("%s", difference)
 	}
 	if scarce := s.selected(func(p program) bool { return !p.goesWithJob() && p.mayBeMissing() }); len(scarce) > 0 {

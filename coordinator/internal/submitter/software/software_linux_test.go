@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
@@ -93,6 +94,10 @@ func TestChooseCondaEnvironment(t *testing.T) {
 			"a.ipynb": "", "../conda/bin/papermill": "", meta + "ipykernel-1.0-0.json": "{}",
 			meta + "papermill-1.0-0.json": `{"channel": "defaults", "files": ["bin/papermill"]}`,
 		}},
+		{command: "Rscript -e 'library(yaml)'", want: "software …r-yaml 2.3.7…\n[…r-yaml==2.3.7…]", files: map[string]string{
+			"../conda/bin/Rscript": "#!/bin/sh\nexec \"${0%/*}/../../bin/Rscript\"", meta + "r-yaml-2.4-0.json": `{"channel": "defaults"}`,
+			meta + "r-base-4.2.2-0.json": `{"channel": "defaults", "files": ["bin/Rscript"]}`,
+		}},
 		{command: "xz", want: "warning: the PCs run their own xz, not …\n[]"},
 		{command: "runner", files: map[string]string{meta + "big-1-0.json": `{"size": 1073741825}`}, want: "… more than 1 GiB" + alone},
 		{command: "runner", files: map[string]string{meta + "conda-1-0.json": "{}", "../conda/pkgs/a": ""}, want: "… base environment" + alone},
@@ -127,6 +132,8 @@ func TestChooseR(t *testing.T) {
 		{command: "Rscript -e '.libPaths(lib)'", want: "warning: … its own R library, …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n" + otherR + "[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(yaml)'", files: staleLock, want: "software: r-base 4.2.2, r-yaml 2.3.7 (renv.lock has 2.4)\n" + otherR + "[r-base==4.2.2 r-yaml==2.3.7]"},
+		{command: "Rscript --vanilla -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "software: r-base 4.2.2\n" + otherR + "[r-base==4.2.2]"},
+		{command: "Rscript -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "warning: .Rprofile chooses …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(unused)'", files: staleLock, want: "software: …\n" + otherR + "[r-base==4.2.2 r-unused==1.0]"},
 		{command: "Rscript -e 'yaml::f()'", files: patchedYAML, want: "warning: … your R package yaml (from a local folder or file), …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
 		{command: "Rscript fit.R", files: patchedYAML, count: onAll, want: "warning: … Rscript, not …\nsoftware: …\nwarning: the PCs load their own …: yaml (from …)\nhint: …\n[]"},
@@ -176,12 +183,22 @@ func TestNamesakesAndProjectFiles(t *testing.T) {
 		check(t, []row{{command: "python3 fit.py", packages: "python=3.12, numpy=1.0", files: files, want: want}}, review)
 	}
 	check(t, []row{
+		{command: "python3 -V", packages: "python=3.99", want: "software: python 3.99 (you have 3.…)"},
 		{command: "python3 fit.py", packages: "python=3.12, numpy=1.0", want: "software: …"},
 		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "warning: requirements.txt gives other versions than …/venv has, …numpy 2.0 (you have 1.0)"},
 	}, func(t *testing.T, r row, o Options) string {
 		o.ProjectFile = "requirements.txt"
 		return review(t, r, o)
 	})
+}
+
+func TestAWheelIsNoNamesake(t *testing.T) {
+	s := &survey{own: ownVersions{"my-rates": {version: "1", origin: "a folder"}}}
+	for wheel, want := range map[string]string{"My_Rates-1-py3-none-any.whl": "", "rates-1-py3-none-any.whl": "a folder"} {
+		if got, err := s.originOf("my-rates", environment.Set{Packages: []environment.Package{{Name: wheel}}}); got != want || err != nil {
+			t.Errorf("%s: got %q, %v", wheel, got, err)
+		}
+	}
 }
 
 func TestRemedy(t *testing.T) {

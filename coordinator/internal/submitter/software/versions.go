@@ -134,9 +134,15 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 		}
 	}
 	names = append(names, slices.DeleteFunc(slices.Clone(set.Requested), func(name string) bool { return slices.Contains(names, name) })...)
-	heading := "software"
-	if dirs := environmentDirs(brought); len(dirs) > 0 {
+	heading, dirs := "software", environmentDirs(brought)
+	if len(dirs) > 0 {
 		heading += " from " + strings.Join(dirs, " and ")
+	}
+	if active := s.selectedPython(); active != nil && active.Version() != "" && !strings.HasPrefix(set.Versions["python"], active.Version()+".") &&
+		s.own.of("python").version == "" {
+		s.own.add("python", active.Version())
+	}
+	if len(dirs) > 0 || s.ProjectFile != "" {
 		for _, name := range slices.Sorted(maps.Keys(set.Versions)) {
 			if own := s.own.of(name); (own.isImportable || name == "python") && own.differs(set.Versions[name]) && !slices.Contains(names, name) {
 				names = append(names, name)
