@@ -244,14 +244,15 @@ func (p *process) limited(ctx context.Context, timeout time.Duration) (release f
 	stopTimer := func() bool { return true }
 	if timeout > 0 {
 		p.awaitsBackground.Store(false)
+		var isExtended atomic.Bool
 		stopFirst := p.after(timeout, func() {
-			if !p.awaitsBackground.Load() {
+			if isExtended.Store(p.awaitsBackground.Load()); !isExtended.Load() {
 				p.kill(errTimeout)
 			}
 		})
 		stopLast := p.after(timeout+2*sandbox.BackgroundTime, func() { p.kill(errTimeout) })
 		stopTimer = func() bool {
-			inTime := stopFirst()
+			inTime := stopFirst() || isExtended.Load()
 			return stopLast() && inTime
 		}
 	}

@@ -13,6 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// placeholderBytes is large, because a script may skip only the files that look complete.
+const placeholderBytes = 16 << 20
+
 // fileUse is the first thing that a unit has done with an earlier result, apart from checking for it.
 type fileUse int
 
@@ -20,7 +23,7 @@ const (
 	notSeen     fileUse = iota
 	placed              // The unit has checked for it, and found a placeholder.
 	overwritten         // or deleted
-	contentUsed         // read, updated or appended to
+	contentUsed         // read, updated, appended to or renamed
 )
 
 // earlierResults finds out whether a unit's result would differ if some of its files existed at its start. Many programs check for
@@ -46,6 +49,8 @@ func (e *earlierResults) record(project, name string, call watchedCall, flags ui
 		return
 	}
 	switch {
+	case use == placed && unix.Access(path.Join(project, name), unix.F_OK) != nil: // The unit has kept it under another name.
+		use = contentUsed
 	case call.removes || call.creates != 0 || call.opens && flags&unix.O_TRUNC != 0:
 		use = overwritten
 	case !call.opens || flags&(unix.O_PATH|unix.O_DIRECTORY|unix.O_EXCL) != 0:
@@ -62,7 +67,7 @@ func (e *earlierResults) record(project, name string, call watchedCall, flags ui
 	e.undecided.Add(-1)
 }
 
-// createPlaceholder creates a file that is not empty, and is older than the inputs. It follows no link out of the unit's own folders.
+// createPlaceholder creates a sparse file that is older than the inputs. It follows no link out of the unit's own folders.
 func createPlaceholder(file string) error {
 	mount, name, _ := strings.Cut(file[1:], "/")
 	root, err := os.OpenRoot("/" + mount)
@@ -77,13 +82,11 @@ func createPlaceholder(file string) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString("\n")
-	return errors.Join(err, f.Close(), root.Chtimes(name, time.Unix(1, 0), time.Unix(1, 0)))
+	return errors.Join(f.Truncate(placeholderBytes), f.Close(), root.Chtimes(name, time.Unix(1, 0), time.Unix(1, 0)))
 }
 
-// thatMatter returns the files whose contents the unit has used. If it has run to its end, they include those that it has skipped.
-func (e *earlierResults) thatMatter(hasEnded bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.uses)), func(name string) bool {
-		return e.uses[name] != contentUsed && (e.uses[name] != placed || !hasEnded)
-	})
+// thatMatter returns the files that the unit has not simply overwritten. The first trial run wrote them all within the same limits, so
+// the unit has used or skipped them.
+func (e *earlierResults) thatMatter() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.uses)), func(name string) bool { return e.uses[name] == overwritten })
 }

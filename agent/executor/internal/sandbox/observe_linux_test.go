@@ -134,6 +134,8 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		`test -e out; sort -o out sent`:                                                      "",
 		`test -e out; date >part; mv part out`:                                               "",
 		`test out -nt sent || date >out`:                                                     "",
+		`test -e out && mv out old; date >out`:                                               "out",
+		`test -e out && test $(stat -c%s out) -gt 1000 || date >out`:                         "out",
 		`test -e sent; date >sent`:                                                           "",
 		`test -e old; rm -f old; date >old`:                                                  "",
 		`test -d folder || mkdir folder; : 9>a.lock`:                                         "",
@@ -143,5 +145,16 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		if o, ok := jobs.DecodeObservation(r.Observation); !ok || strings.Join(o.Rewritten, " ") != want || len(o.Missing) > 0 {
 			t.Errorf("%s: the observation is %s, want only %q", script, r.Observation, want)
 		}
+	}
+}
+
+func TestSkippedFileOfALongUnitIsObserved(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	u := observed(shell(`test -e notes || date >notes; sleep 5`))
+	u.TrialCPU = time.Second
+	r := run(t, newPool(t, executor.Options{}), program(), u)
+	if o, _ := jobs.DecodeObservation(r.Observation); !o.Partial || strings.Join(o.Rewritten, " ") != "notes" {
+		t.Errorf("the observation is %s", r.Observation)
 	}
 }

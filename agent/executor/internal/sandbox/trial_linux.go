@@ -61,8 +61,7 @@ func (e *execution) finishTrial(failed bool) {
 	}
 	e.trial.close()
 	if earlier := e.trial.earlier; earlier != nil {
-		isCutShort := failed || e.done.GetFailure().GetKind() == gridv1.FailureKind_FAILURE_KIND_TIMEOUT
-		e.done.Observation = jobs.Observation{Rewritten: earlier.thatMatter(!isCutShort)}.Encode()
+		e.done.Observation = jobs.Observation{Rewritten: earlier.thatMatter()}.Encode()
 		return
 	}
 	seen := e.trial.observation()

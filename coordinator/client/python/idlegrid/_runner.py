@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from ._encode import encode_exception, encode_result
-from ._runner_background import has_other_processes, is_in_linux_sandbox, outlive_other_processes, shut_down_executors, stop_daemons
+from ._runner_background import has_other_processes, is_in_linux_sandbox, outlive_other_processes, shut_down_pools, stop_daemons
 from ._runner_files import Workspace
 from ._runner_settings import apply_settings
 from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
@@ -195,7 +195,9 @@ def run_unit(unit: Path, positions: int) -> None:
         report = workspace.export(folder / CHANGED_FILES, used_bytes)
         (folder / REPORT).write_text(json.dumps({**report, "attributes": functions.digests or {}}), encoding="ascii")
 
-    shut_down_executors()
+    shut_down_pools()
+    if late := capture.take():  # It belongs to no call.
+        os.write(2, late.removeprefix(START_MARK))
     stamps = workspace.stamps() if is_in_linux_sandbox(start_folder) and has_other_processes() else None
     export(start_folder)
     partial.rename(start_folder / RESULTS)
@@ -203,7 +205,7 @@ def run_unit(unit: Path, positions: int) -> None:
         sys.stderr.flush()
     stop_daemons()
     if stamps is not None and outlive_other_processes():
-        os.write(2, (start_folder / PRINTING).read_bytes().removeprefix(START_MARK))  # It belongs to no call.
+        os.write(2, (start_folder / PRINTING).read_bytes().removeprefix(START_MARK))
         if workspace.stamps() != stamps:
             _export_again(start_folder, export)
 

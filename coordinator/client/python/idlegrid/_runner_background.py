@@ -12,19 +12,29 @@ import warnings
 from pathlib import Path
 
 POLL_SECONDS = 0.01
-EXECUTORS = ("concurrent.futures.process", "joblib.externals.loky.process_executor", "loky.process_executor")
+SHUTDOWN_SECONDS = 10  # as long as the sandbox waits
+EXECUTORS = ("concurrent.futures.process", "concurrent.futures.thread", "joblib.externals.loky.process_executor", "loky.process_executor")
 RESOURCE_TRACKERS = ("multiprocessing.resource_tracker", "joblib.externals.loky.backend.resource_tracker", "loky.backend.resource_tracker")
 
 
-def shut_down_executors() -> None:
-    """Let open process executors finish their work. A script does that when it exits, but the runner skips Python's exit handlers."""
-    for name in EXECUTORS:
-        if shut_down := getattr(sys.modules.get(name), "_python_exit", None):
-            shut_down()
+def shut_down_pools() -> None:
+    """Let open executors finish their work, and close pools and managers, as a script does when it exits."""
+    steps = [step for name in EXECUTORS if (step := getattr(sys.modules.get(name), "_python_exit", None))]
+    if run_finalizers := getattr(sys.modules.get("multiprocessing.util"), "_run_finalizers", None):
+        steps.append(lambda: run_finalizers(0))
+    if not steps:
+        return
+    import threading  # Most units do not need it.
+
+    thread = threading.Thread(target=lambda: [step() for step in steps], daemon=True)
+    thread.start()
+    thread.join(SHUTDOWN_SECONDS)
+    if thread.is_alive():
+        os.write(2, b"idlegrid: warning: a call has left an executor whose work is not finished, so results may be incomplete\n")
 
 
 def stop_daemons() -> None:
-    """Stop the processes of multiprocessing that would end with a script, such as the workers of an open Pool."""
+    """Stop the processes of multiprocessing that would end with a script."""
     for name in RESOURCE_TRACKERS:  # They would report the pools' semaphores as leaked.
         if pid := getattr(getattr(sys.modules.get(name), "_resource_tracker", None), "_pid", None):
             with contextlib.suppress(OSError):  # It has ended already.

@@ -110,6 +110,7 @@ class Observed(ProjectTest):
         for statement in [
             "subprocess.Popen('cat', stdin=subprocess.PIPE)",
             "multiprocessing.get_context('spawn').Pool(1); kept.apply(abs, [1])",
+            "multiprocessing.Manager(); kept.dict()",
             "concurrent.futures.ProcessPoolExecutor(1); kept.submit(abs, 1).result()",
             *["joblib.Parallel(2)(joblib.delayed(abs)(n) for n in range(2))"] * bool(importlib.util.find_spec("joblib")),
         ]:
@@ -145,3 +146,9 @@ class Observed(ProjectTest):
                   "    pool = concurrent.futures.ProcessPoolExecutor(1)\n    pool.submit(slow.write, 'b.out')\n    pool.shutdown(wait=False)")
         self.assertEqual(self.warnings_of(source, 1), "")
         self.assertEqual([Path(name).read_text() for name in ("a.out", "b.out")], ["done", "done"])
+
+    def test_an_open_executor_may_finish(self):
+        for kind in ("Thread", "Process"):
+            source = (f"import concurrent.futures\ndef f(_):\n    os.kept = concurrent.futures.{kind}PoolExecutor(1)\n"
+                      f"    os.kept.submit(os.system, 'sleep 1; echo late; echo done > {kind}.out')")
+            self.assertEqual((self.warnings_of(source, 1), Path(kind + ".out").read_text()), ("late\n", "done\n"))

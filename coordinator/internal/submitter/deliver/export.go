@@ -89,10 +89,13 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	}
 	options.Marks, options.Folders = review.Marks, review.Folders
 	if results.Resolved(review.Dir) == results.Resolved(o.Collect) { // A direct run would not see the files of another folder either.
-		options.Unsent = &results.UnsentOptions{Rewritten: review.Rewritten(), BackupFolder: results.NewBackupFolder(), IsSent: func(name string) bool {
-			files, _ := inputs() // lazyInputs has reported any error, and without the list every file counts as unsent.
-			return files[inputKey{name: name}]
-		}}
+		options.Unsent = &results.UnsentOptions{
+			Rewritten: review.Rewritten(), AllObserved: d.reviewer != nil && d.reviewer.lacking.ObservedUnits >= d.Rows.Len(),
+			BackupFolder: results.NewBackupFolder(), IsSent: func(name string) bool {
+				files, _ := inputs() // lazyInputs has reported any error, and without the list every file counts as unsent.
+				return files[inputKey{name: name}]
+			},
+		}
 	}
 	if o.Temporary {
 		options.Temporary = true
@@ -109,7 +112,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
 	if collected.Unsent.Evidence != "" || !options.Replace {
-		d.Overwritten = review.AsInputs(collected.Unsent.Files)
+		d.Overwritten = review.AsInputs(collected.Unsent.Files, d.Complete())
 	}
 	// The record only labels files in a later question, so the delivery does not depend on it.
 	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs); err != nil && d.hooks.Notify != nil {

@@ -22,7 +22,9 @@ type UnsentOptions struct {
 	Rewritten []string
 	// IsSent reports whether any unit got the file at a path. It is optional.
 	IsSent func(path string) bool
-	// BackupFolder is a result of NewBackupFolder. It keeps the first version of each file at risk that Replace overwrites.
+	// AllObserved is set if Rewritten covers all units.
+	AllObserved bool
+	// BackupFolder is a result of NewBackupFolder. It keeps the files at risk that Replace overwrites.
 	BackupFolder string
 	// BackUpAll also saves the unsent files that are not at risk, for a caller that expects further observations.
 	BackUpAll bool
@@ -68,7 +70,7 @@ func LookedFor(name string) string {
 // that the observed units lacked, so that no observation shows a risk any more.
 func (c *collection) updatedInputLike(name string) string {
 	kindOf := func(name string) [2]string { return [2]string{path.Dir(name), jobs.ExtensionOf(name)} }
-	if isSent := c.options.Unsent.IsSent; c.updatedInputs == nil && isSent != nil {
+	if isSent := c.options.Unsent.IsSent; c.updatedInputs == nil && isSent != nil && !c.options.Unsent.AllObserved {
 		c.updatedInputs = map[[2]string]string{}
 		for _, file := range c.files {
 			if isSent(file.path) {
@@ -79,15 +81,19 @@ func (c *collection) updatedInputLike(name string) string {
 	return c.updatedInputs[kindOf(name)]
 }
 
-// backUp copies a file of the target into the backup folder, unless that has an earlier version.
+// backUp copies a file of the target into the backup folder. Further versions of it get a number.
 func (c *collection) backUp(name string, existing fs.FileInfo) error {
 	folder := c.options.Unsent.BackupFolder
 	backup := path.Join(folder, name)
-	if _, err := c.target.root.Lstat(backup); err != nil {
-		content := record.Content{Size: existing.Size(), Open: func() (io.ReadCloser, error) { return c.target.root.Open(name) }}
-		if _, err := c.target.write(backup, content, false, existing); err != nil {
-			return fmt.Errorf("keep its earlier version in %s: %w", folder, err)
+	for version := 2; ; version++ {
+		if _, err := c.target.root.Lstat(backup); err != nil { // Any error but a missing file recurs in the write.
+			break
 		}
+		backup = fmt.Sprintf("%s.~%d~", path.Join(folder, name), version)
+	}
+	content := record.Content{Size: existing.Size(), Open: func() (io.ReadCloser, error) { return c.target.root.Open(name) }}
+	if _, err := c.target.write(backup, content, false, existing); err != nil {
+		return fmt.Errorf("keep its earlier version in %s: %w", folder, err)
 	}
 	c.result.Unsent.BackupFolder = folder
 	return nil

@@ -61,8 +61,8 @@ func TestInstalledAsksR(t *testing.T) {
 func TestInstalledFindsTheLibraryThatRscriptUses(t *testing.T) {
 	needR(t)
 	release := func(version string) string { return "Package: aa\nRepository: CRAN\nVersion: " + version }
-	t.Setenv("R_LIBS", folderWith(t, map[string]string{"aa/DESCRIPTION": release("1")}))
-	r, err := askR(t.Context(), "", nil)
+	t.Setenv("R_LIBS", "relative"+string(filepath.ListSeparator)+folderWith(t, map[string]string{"aa/DESCRIPTION": release("1")}))
+	r, err := Project{Dir: "."}.findLibraries(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,6 +83,8 @@ func TestInstalledFindsTheLibraryThatRscriptUses(t *testing.T) {
 		"user's profile":          {map[string]string{".Rprofile": forbidden + "source('~/.Rprofile')", "../home/.Rprofile": userProfile, "../home/lib/aa/DESCRIPTION": release("4")}, "4", ""},
 		"replaced profile":        {map[string]string{".Rprofile": forbidden, "../home/.Rprofile": userProfile, "../home/lib/aa/DESCRIPTION": release("4")}, "1", ""},
 		"profile for any project": {map[string]string{"../home/.Rprofile": "if (file.exists('a.R')) source('a.R')\n", "a.R": forbidden}, "1", ""},
+		"relative library":        {map[string]string{"relative/aa/DESCRIPTION": release("8")}, "8", ""},
+		"replaced .Renviron":      {map[string]string{".Renviron": "A=1\n", "../home/.Renviron": "R_LIBS=~/lib\n", "../home/lib/aa/DESCRIPTION": release("4")}, "1", ""},
 		"code in .Renviron":       {map[string]string{".Renviron": "R_TESTS=a.R\n", "a.R": forbidden}, "1", ""},
 		"--vanilla":               {map[string]string{".Rprofile": renv, "renv/library/" + inRenv: release("2"), ".Renviron": "R_LIBS=lib\n", "lib/aa/DESCRIPTION": release("3")}, "1", ""},
 		"renv's profile":          {map[string]string{".Rprofile": renv, "renv/profile": "old\n", "renv/library/" + inRenv: release("2"), "renv/profiles/old/renv/library/" + inRenv: release("5")}, "5", ""},

@@ -21,16 +21,13 @@ import (
 const (
 	queryTimeout = 20 * time.Second
 	// query prints the fields of libraries, between marks that separate them from any output of the user's profile. It applies the
-	// project's .Renviron only after R has started, because some variables make R run a file at its start.
+	// project's .Renviron and relative libraries only after R has started, because some variables make R run a file at its start.
 	query = `local({
-	if (nzchar(file <- Sys.getenv("IDLEGRID_RENVIRON"))) {
-		before <- Sys.getenv(c("R_LIBS", "R_LIBS_USER"))
-		readRenviron(file)
-		setwd(dirname(file))
-		now <- Sys.getenv(names(before))
-		added <- unlist(strsplit(now[now != before], .Platform$path.sep))
-		.libPaths(c(vapply(added, .expand_R_libs_env_var, ""), .libPaths()))
-	}
+	setwd(Sys.getenv("IDLEGRID_PROJECT"))
+	named <- function() unlist(strsplit(Sys.getenv(c("R_LIBS", "R_LIBS_USER")), .Platform$path.sep))
+	applied <- grep("^([/~\\\\]|.:)", named(), value = TRUE)
+	if (nzchar(Sys.getenv("IDLEGRID_RENVIRON"))) readRenviron(".Renviron")
+	.libPaths(c(vapply(setdiff(named(), applied), .expand_R_libs_env_var, ""), .libPaths()))
 	cache <- tryCatch(file.path(tools::R_user_dir("renv", "cache"), "library"), error = function(e) "")
 	renv <- Sys.getenv(c("RENV_PROFILE", "RENV_PATHS_LIBRARY", "RENV_PATHS_LIBRARY_ROOT"))
 	answer <- c(as.character(getRversion()), R.version$platform, renv[1], path.expand(c(renv[2:3], cache)), .libPaths())
@@ -73,9 +70,8 @@ func (p Project) findLibraries(ctx context.Context) (l libraries, err error) {
 	if p.Dir, err = filepath.Abs(p.Dir); err != nil {
 		return l, err
 	}
-	environ := filepath.Join(p.Dir, ".Renviron")
 	profile, hasProfile, profileErr := readProjectFile(filepath.Join(p.Dir, ".Rprofile"))
-	variables, hasVariables, variablesErr := readProjectFile(environ)
+	variables, hasVariables, variablesErr := readProjectFile(filepath.Join(p.Dir, ".Renviron"))
 	if err := cmp.Or(profileErr, variablesErr); err != nil {
 		return l, err
 	}
@@ -83,8 +79,11 @@ func (p Project) findLibraries(ctx context.Context) (l libraries, err error) {
 	if p.SkipsEnviron {
 		options = []string{"--no-environ"}
 	}
-	if p.SkipsEnviron || !hasVariables {
-		environ, variables = "", nil
+	env := []string{"IDLEGRID_PROJECT=" + p.Dir}
+	if hasVariables && !p.SkipsEnviron && os.Getenv("R_ENVIRON_USER") == "" { // The project's file replaces the user's.
+		env = append(env, "IDLEGRID_RENVIRON=1", "R_ENVIRON_USER="+os.DevNull)
+	} else {
+		variables = nil
 	}
 	if named := os.Getenv("R_PROFILE_USER"); p.SkipsProfile || named != "" && named != ".Rprofile" {
 		profile, hasProfile = nil, false
@@ -92,7 +91,7 @@ func (p Project) findLibraries(ctx context.Context) (l libraries, err error) {
 	if p.SkipsProfile || hasProfile && !namesProfile.Match(profile) { // The project's profile replaces the user's, unless it sources that.
 		options = append(options, "--no-init-file")
 	}
-	if l, err = askR(ctx, environ, options); err != nil {
+	if l, err = askR(ctx, env, options); err != nil {
 		return l, err
 	}
 	if activatesRenv.Match(profile) {
@@ -140,8 +139,8 @@ func (l *libraries) useRenv(projectDir string) error {
 	return nil
 }
 
-// askR runs the query. environ is the path of a .Renviron, or empty.
-func askR(ctx context.Context, environ string, options []string) (l libraries, err error) {
+// askR runs the query. env has its variables.
+func askR(ctx context.Context, env, options []string) (l libraries, err error) {
 	program, err := exec.LookPath("Rscript")
 	if err != nil {
 		return l, err
@@ -159,7 +158,7 @@ func askR(ctx context.Context, environ string, options []string) (l libraries, e
 	defer cancel()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, append(options, "--default-packages=NULL", "query.R")...)
-	cmd.Env = append(os.Environ(), "IDLEGRID_RENVIRON="+environ)
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir.Path, &stderr, time.Second
 	out, err := cmd.Output()
 	if ctx.Err() != nil {

@@ -54,7 +54,9 @@ func (s *survey) warnOfNamesakes(set environment.Set) {
 // mayReachPCs reports whether an installed R package belongs to the operating system, or is among the job's inputs.
 func (s *survey) mayReachPCs(name, library string) bool {
 	description := filepath.ToSlash(filepath.Join(library, name, "DESCRIPTION"))
-	isSent := func(input string) bool { return strings.Contains(input, "/") && strings.HasSuffix(description, "/"+input) }
+	isSent := func(input string) bool {
+		return strings.Contains(input, "/") && strings.HasSuffix(description, "/"+input)
+	}
 	return strings.HasPrefix(library, "/usr/lib/") || slices.ContainsFunc(s.spec.Inputs, isSent)
 }
 

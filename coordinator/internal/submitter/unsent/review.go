@@ -93,8 +93,9 @@ func (r *Review) Rewritten() (names []string) {
 }
 
 // AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for several files if
-// it covers no others. If that leaves too many inputs, the result is the whole folder.
-func (r *Review) AsInputs(files []string) (inputs []Missing) {
+// it covers no others. If that leaves too many inputs, or if the files are not those of all units,
+// the result is the whole folder.
+func (r *Review) AsInputs(files []string, hasAll bool) (inputs []Missing) {
 	byGlob := map[string][]string{}
 	for _, name := range files {
 		glob := path.Join(escape(path.Dir(name)), "*"+escape(jobs.ExtensionOf(name)))
@@ -105,7 +106,7 @@ func (r *Review) AsInputs(files []string) (inputs []Missing) {
 		if all, err := doublestar.Glob(os.DirFS(r.Dir), glob); err == nil && len(all) == len(names) && len(names) > 1 && glob != "*" {
 			names = []string{glob}
 		}
-		if len(inputs)+len(names) > maxNamedInputs {
+		if len(inputs)+len(names) > maxNamedInputs || !hasAll {
 			return []Missing{{Kind: File, Name: "."}}
 		}
 		for _, name := range names {

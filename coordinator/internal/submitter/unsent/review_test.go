@@ -163,7 +163,7 @@ func TestAsInputsNamesFewFilesAndNoPrivateOne(t *testing.T) {
 		"o/token.json o/a.json":                       "",
 	} {
 		var names []string
-		for _, m := range (&Review{Dir: newFolder(t, files+" other.dat")}).AsInputs(strings.Fields(files)) {
+		for _, m := range (&Review{Dir: newFolder(t, files+" other.dat")}).AsInputs(strings.Fields(files), true) {
 			if m.Kind == File {
 				names = append(names, m.Name)
 			}
@@ -171,5 +171,11 @@ func TestAsInputsNamesFewFilesAndNoPrivateOne(t *testing.T) {
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("%s: got %q", files, got)
 		}
+	}
+}
+
+func TestAsInputsNamesNoPartOfTheFiles(t *testing.T) {
+	if got := (&Review{Dir: newFolder(t, "a b")}).AsInputs([]string{"a"}, false); len(got) != 1 || !got[0].IsTooBroad() {
+		t.Errorf("got %v", got)
 	}
 }
