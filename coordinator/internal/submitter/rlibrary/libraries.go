@@ -21,14 +21,15 @@ import (
 const (
 	queryTimeout = 20 * time.Second
 	// query prints the fields of libraries, between marks that separate them from any output of the user's profile. It applies the
-	// project's .Renviron and relative libraries only after R has started, because some variables make R run a file at its start.
+	// project's .Renviron and relative libraries only after R has started, because some variables make R run a file at its start. For
+	// the same reason, it loads no package after it has added those libraries.
 	query = `local({
 	setwd(Sys.getenv("IDLEGRID_PROJECT"))
 	named <- function() unlist(strsplit(Sys.getenv(c("R_LIBS", "R_LIBS_USER")), .Platform$path.sep))
 	applied <- grep("^([/~\\\\]|.:)", named(), value = TRUE)
 	if (nzchar(Sys.getenv("IDLEGRID_RENVIRON"))) readRenviron(".Renviron")
-	.libPaths(c(vapply(setdiff(named(), applied), .expand_R_libs_env_var, ""), .libPaths()))
 	cache <- tryCatch(file.path(tools::R_user_dir("renv", "cache"), "library"), error = function(e) "")
+	.libPaths(c(vapply(setdiff(named(), applied), .expand_R_libs_env_var, ""), .libPaths()))
 	renv <- Sys.getenv(c("RENV_PROFILE", "RENV_PATHS_LIBRARY", "RENV_PATHS_LIBRARY_ROOT"))
 	answer <- c(as.character(getRversion()), R.version$platform, renv[1], path.expand(c(renv[2:3], cache)), .libPaths())
 	writeLines(c("<idlegrid>", enc2utf8(answer), "</idlegrid>"), useBytes = TRUE)

@@ -9,8 +9,10 @@
 //   - Any other program is the PC's.
 //
 // R also brings the packages that the scripts load, in the versions that Rscript would load here. A warning names a tool whose build is
-// known to differ, and a private or changed package whose name the job takes from a public channel. Choose applies the rules to a one-line job.
-// Review only prints their result, for a job whose packages are the user's decision. No code of the job runs.
+// known to differ, and a private or changed package whose name the job takes from a public channel.
+//
+// Choose applies the rules to a one-line job. Review only prints their result, for a job whose packages are the user's decision. No code
+// of the job runs.
 package software
 
 import (

@@ -138,10 +138,7 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 	if len(dirs) > 0 {
 		heading += " from " + strings.Join(dirs, " and ")
 	}
-	if active := s.selectedPython(); active != nil && active.Version() != "" && !strings.HasPrefix(set.Versions["python"], active.Version()+".") &&
-		s.own.of("python").version == "" {
-		s.own.add("python", active.Version())
-	}
+	s.noteOtherPython(set)
 	if len(dirs) > 0 || s.ProjectFile != "" {
 		for _, name := range slices.Sorted(maps.Keys(set.Versions)) {
 			if own := s.own.of(name); (own.isImportable || name == "python") && own.differs(set.Versions[name]) && !slices.Contains(names, name) {
@@ -164,14 +161,24 @@ func (s *survey) environmentThatDisagrees() string {
 		own := s.own.of(name)
 		return own.isImportable && !strings.HasPrefix(name, "r-") && own.differs(s.listed.Versions[name])
 	}
-	active := s.selectedPython()
+	active := s.activePython()
 	if s.ProjectFile == "" || active == nil || !slices.ContainsFunc(s.listed.Requested, differs) {
 		return ""
 	}
 	return active.Dir
 }
 
-func (s *survey) selectedPython() *pythonenv.Environment {
+// noteOtherPython records the minor version of the active venv's Python if the job gets another one. Patch versions would only fill the line.
+func (s *survey) noteOtherPython(set environment.Set) {
+	if active := s.activePython(); active != nil && s.own.of("python").version == "" {
+		if minor := active.Version(); !strings.HasPrefix(set.Versions["python"], minor+".") {
+			s.own.add("python", minor)
+		}
+	}
+}
+
+// activePython returns the environment of the job's interpreter or entry points, or nil.
+func (s *survey) activePython() *pythonenv.Environment {
 	if i := slices.IndexFunc(s.programs, func(p program) bool { return p.python != nil }); i >= 0 {
 		return s.programs[i].python
 	}
