@@ -22,8 +22,8 @@ type fileUse int
 const (
 	notSeen     fileUse = iota
 	placed              // The unit has checked for it, and found a placeholder.
-	overwritten         // or deleted
-	contentUsed         // read, updated, appended to or renamed
+	overwritten         // or deleted, or moved out of the way
+	contentUsed         // read, updated or appended to
 )
 
 // earlierResults finds out whether a unit's result would differ if some of its files existed at its start. Many programs check for
@@ -49,8 +49,6 @@ func (e *earlierResults) record(project, name string, call watchedCall, flags ui
 		return
 	}
 	switch {
-	case use == placed && unix.Access(path.Join(project, name), unix.F_OK) != nil: // The unit has kept it under another name.
-		use = contentUsed
 	case call.removes || call.creates != 0 || call.opens && flags&unix.O_TRUNC != 0:
 		use = overwritten
 	case !call.opens || flags&(unix.O_PATH|unix.O_DIRECTORY|unix.O_EXCL) != 0:

@@ -134,7 +134,7 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		`test -e out; sort -o out sent`:                                                      "",
 		`test -e out; date >part; mv part out`:                                               "",
 		`test out -nt sent || date >out`:                                                     "",
-		`test -e out && mv out old; date >out`:                                               "out",
+		`test -e out && mv out old; date >out`:                                               "",
 		`test -e out && test $(stat -c%s out) -gt 1000 || date >out`:                         "out",
 		`test -e sent; date >sent`:                                                           "",
 		`test -e old; rm -f old; date >old`:                                                  "",
