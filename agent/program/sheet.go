@@ -84,7 +84,7 @@ func (s *Sheet) write(to io.Writer) error {
 		for _, row := range b.rows {
 			cells := make([]string, len(row))
 			for i, cell := range row {
-				cells[i] = clean(cell)
+				cells[i] = Clean(cell)
 			}
 			if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
 				return err
@@ -110,8 +110,8 @@ func Show(to io.Writer, format string, value any, sheet *Sheet) error {
 	return e.Encode(value)
 }
 
-// clean makes a text that may come from a peer or a job harmless for a terminal, on one line.
-func clean(s string) string {
+// Clean makes a text that may come from a peer or a job harmless for a terminal, on one line.
+func Clean(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return '?'

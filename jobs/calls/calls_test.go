@@ -225,3 +225,14 @@ func FuzzFollow(f *testing.F) {
 		}
 	})
 }
+
+func TestRSkipsItsStartupFiles(t *testing.T) {
+	for script, want := range map[string][2]bool{
+		"Rscript --vanilla a.R": {true, true}, "Rscript --no-init-file a.R": {true, false}, "Rscript --no-environ a.R": {false, true},
+		"Rscript a.R --vanilla": {},
+	} {
+		if c := Follow(jobOf(script)).Calls[1]; [2]bool{c.SkipsProfile, c.SkipsEnviron} != want {
+			t.Errorf("%s: got %+v", script, c)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unsafe"
 
+	gopsutil "github.com/shirou/gopsutil/v3/process"
 	"golang.org/x/sys/windows"
 )
 
@@ -138,26 +139,16 @@ func (j *Job) processes() ([]uintptr, error) {
 func (j *Job) Programs() (names []string, err error) {
 	pids, err := j.processes()
 	for _, pid := range pids {
-		if name := programOf(uint32(pid)); !strings.EqualFold(name, "conhost.exe") {
+		p := gopsutil.Process{Pid: int32(pid)}
+		path, err := p.Exe()
+		if err != nil { // It is just ending, and counts until it has ended.
+			path = "unknown program"
+		}
+		if name := filepath.Base(path); !strings.EqualFold(name, "conhost.exe") {
 			names = append(names, name)
 		}
 	}
 	return names, err
-}
-
-// programOf returns a placeholder if the process cannot be examined, as while it ends.
-func programOf(pid uint32) string {
-	const unknown = "unknown program"
-	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
-	if err != nil {
-		return unknown
-	}
-	defer windows.CloseHandle(process)
-	path := make([]uint16, windows.MAX_LONG_PATH)
-	if windows.QueryFullProcessImageName(process, 0, &path[0], new(uint32(len(path)))) != nil {
-		return unknown
-	}
-	return filepath.Base(windows.UTF16ToString(path))
 }
 
 // Kill ends all processes and waits until they are gone.

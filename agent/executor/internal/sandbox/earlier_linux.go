@@ -52,10 +52,11 @@ func (e *earlierResults) record(project, name string, call watchedCall, flags ui
 	case call.removes || call.creates != 0 || call.opens && flags&unix.O_TRUNC != 0:
 		use = overwritten
 	case !call.opens || flags&(unix.O_PATH|unix.O_DIRECTORY|unix.O_EXCL) != 0:
-		if use == notSeen && createPlaceholder(path.Join(project, name)) == nil { // Without it, the unit writes the file as before.
+		if use == placed || createPlaceholder(path.Join(project, name)) == nil {
 			e.uses[name] = placed
+			return
 		}
-		return
+		use = contentUsed // Without a placeholder the run proves nothing, and a false warning is better than a lost file.
 	case flags&(unix.O_ACCMODE|unix.O_APPEND) == unix.O_WRONLY: // The program truncates it in a later call, as sort does.
 		use = overwritten
 	default:
@@ -72,7 +73,7 @@ func createPlaceholder(file string) error {
 	if err != nil {
 		return err
 	}
-	defer root.Close() // The file is closed by itself.
+	defer root.Close() // Nothing is written through it.
 	if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -83,8 +84,7 @@ func createPlaceholder(file string) error {
 	return errors.Join(f.Truncate(placeholderBytes), f.Close(), root.Chtimes(name, time.Unix(1, 0), time.Unix(1, 0)))
 }
 
-// thatMatter returns the files that the unit has not simply overwritten. The first trial run wrote them all within the same limits, so
-// the unit has used or skipped them.
-func (e *earlierResults) thatMatter() []string {
+// usedOrSkipped returns the files that the unit has not simply overwritten. The first trial run wrote them all within the same limits.
+func (e *earlierResults) usedOrSkipped() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.uses)), func(name string) bool { return e.uses[name] == overwritten })
 }

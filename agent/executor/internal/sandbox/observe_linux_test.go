@@ -136,6 +136,7 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		`test out -nt sent || date >out`:                                                     "",
 		`test -e out && mv out old; date >out`:                                               "",
 		`test -e out && test $(stat -c%s out) -gt 1000 || date >out`:                         "out",
+		`ln -s /tmp/none e; test -e e/out || { rm -f e; mkdir e; date >e/out; }`:             "e/out",
 		`test -e sent; date >sent`:                                                           "",
 		`test -e old; rm -f old; date >old`:                                                  "",
 		`test -d folder || mkdir folder; : 9>a.lock`:                                         "",

@@ -17,7 +17,7 @@ const trialInterval = 25 * time.Millisecond
 // trial is an observed repetition of the sandbox's previous unit.
 type trial struct {
 	*observer
-	earlier   *earlierResults // the observer's, or nil
+	earlier   *earlierResults // or nil; the observer's own field is not safe to read while it runs
 	started   time.Time
 	checked   time.Time
 	cpuBefore time.Duration
@@ -38,7 +38,8 @@ func (e *execution) startTrial() error {
 	return o.fork(e.start)
 }
 
-// checkTrial ends a trial run that has reached its limits, or has shown how the unit treats its earlier results. The observer's CPU time counts too.
+// checkTrial ends a trial run that has reached its limits, or has shown how the unit treats its earlier results. The observer's
+// CPU time counts too.
 func (e *execution) checkTrial() {
 	t := e.trial
 	if t == nil || time.Since(t.checked) < trialInterval {
@@ -61,7 +62,7 @@ func (e *execution) finishTrial(failed bool) {
 	}
 	e.trial.close()
 	if earlier := e.trial.earlier; earlier != nil {
-		e.done.Observation = jobs.Observation{Rewritten: earlier.thatMatter()}.Encode()
+		e.done.Observation = jobs.Observation{Rewritten: earlier.usedOrSkipped()}.Encode()
 		return
 	}
 	seen := e.trial.observation()

@@ -73,6 +73,15 @@ func helperMain(action string, args []string) error {
 		os.Exit(0xc0000005)
 	case "vandal":
 		return os.Remove(os.Getenv("GRID_CHECKPOINT"))
+	default:
+		return subprocessHelper(action, args)
+	}
+	return nil
+}
+
+// subprocessHelper has the actions that start a subprocess, or run as one.
+func subprocessHelper(action string, args []string) error {
+	switch action {
 	case "parent", "orphan":
 		child := exec.Command(os.Args[0], "helper", "tick")
 		child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr

@@ -26,7 +26,11 @@ def shut_down_pools() -> None:
         return
     import threading  # Most units do not need it.
 
-    thread = threading.Thread(target=lambda: [step() for step in steps], daemon=True)
+    def run_steps() -> None:
+        for step in steps:
+            step()
+
+    thread = threading.Thread(target=run_steps, daemon=True)  # If it hangs, it ends with the runner.
     thread.start()
     thread.join(SHUTDOWN_SECONDS)
     if thread.is_alive():

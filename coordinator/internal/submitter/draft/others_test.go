@@ -54,10 +54,11 @@ func TestOtherFilesOfAJob(t *testing.T) {
 	})
 	const all = "a.ini data/1.dbf data/1.shp data/2.shp out.png run.sh state units.txt"
 	for keys, want := range map[string]string{
-		"units: 1":                                                  all,
-		"units: {lines: units.txt}":                                 all,
-		"units: {lines: units.txt}\nreuse: true":                    strings.TrimSuffix(all, " units.txt"),
-		"units: {files: data/*.shp}":                                "a.ini out.png run.sh state units.txt",
+		"units: 1":                               all,
+		"units: {lines: units.txt}":              all,
+		"units: {lines: units.txt}\nreuse: true": strings.TrimSuffix(all, " units.txt"),
+		"units: {files: data/*.shp}":             "a.ini out.png run.sh state units.txt",
+
 		"units: 1\nrequired_outputs: '*.png'\nrestart_files: state": "a.ini data/1.dbf data/1.shp data/2.shp run.sh units.txt",
 	} {
 		if got := strings.Join(checked(t, "command: sh run.sh\nsend_folder: true\n"+keys).Spec.Inputs, " "); got != want {

@@ -47,7 +47,7 @@ type Unsent struct {
 // noteUnsent records a file that a result would overwrite, unless the units got it. It reports whether the file needs a backup.
 func (c *collection) noteUnsent(name string) bool {
 	o, u := c.options.Unsent, &c.result.Unsent
-	// A unit may also have lacked another unit's input, and then it is unknown who got what.
+	// A unit may also have lacked another unit's input, so inputs then count as unsent too.
 	if o.IsSent != nil && o.IsSent(name) && !slices.ContainsFunc(o.Rewritten, o.IsSent) {
 		return false
 	}

@@ -47,3 +47,14 @@ func TestSpoolReadsAResultFile(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyOutputLeavesKilledProcessesToTheWarning(t *testing.T) {
+	f, killed := open(t, t.TempDir(), squares), jobs.KilledProcesses+`"sort"`
+	for message, want := range map[string]string{killed: "log\n", "a link; " + killed: "log\n" + jobs.OmissionLine("a link; "+killed)} {
+		put(t, f, 0, Result{Status: ledger.Accepted, Outcome: record.Outcome{Stderr: []byte("log\n" + jobs.OmissionLine(message))}})
+		var got strings.Builder
+		if err := f.CopyOutput(0, &got, &got); got.String() != want || err != nil {
+			t.Errorf("got %q, %v", &got, err)
+		}
+	}
+}

@@ -92,9 +92,8 @@ func (r *Review) Rewritten() (names []string) {
 	return slices.Compact(names)
 }
 
-// AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for several files if
-// it covers no others. If that leaves too many inputs, or if the files are not those of all units,
-// the result is the whole folder.
+// AsInputs returns a few inputs that would send some files of the folder, whose names come from a PC. A glob stands for several files
+// if it covers no others. The result is the whole folder if that leaves too many inputs, or if some units have returned no files yet.
 func (r *Review) AsInputs(files []string, hasAll bool) (inputs []Missing) {
 	byGlob := map[string][]string{}
 	for _, name := range files {

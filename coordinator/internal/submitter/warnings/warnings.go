@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"unicode"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -168,13 +167,7 @@ func (j Job) missingRPackages(missing []results.Notice) (all []Warning) {
 
 // warningf replaces control characters, because the arguments come from a PC and callers print the text on a terminal.
 func warningf(topic, format string, args ...any) Warning {
-	text := strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return '?'
-		}
-		return r
-	}, strings.ToValidUTF8(fmt.Sprintf(format, args...), "?"))
-	return Warning{notice.Warningf("%s", text), topic}
+	return Warning{notice.Warningf("%s", program.Clean(fmt.Sprintf(format, args...))), topic}
 }
 
 func (w Warning) withHint(hint string) Warning {
