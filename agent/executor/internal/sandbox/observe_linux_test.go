@@ -137,6 +137,7 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		`test -e out && mv out old; date >out`:                                               "",
 		`test -e out && test $(stat -c%s out) -gt 1000 || date >out`:                         "out",
 		`ln -s /tmp/none e; test -e e/out || { rm -f e; mkdir e; date >e/out; }`:             "e/out",
+		`test -e a && { date >a; exit; }; date >a; test -e unreached; date >unreached`:       "",
 		`test -e sent; date >sent`:                                                           "",
 		`test -e old; rm -f old; date >old`:                                                  "",
 		`test -d folder || mkdir folder; : 9>a.lock`:                                         "",

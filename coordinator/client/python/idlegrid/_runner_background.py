@@ -13,13 +13,21 @@ from pathlib import Path
 
 POLL_SECONDS = 0.01
 SHUTDOWN_SECONDS = 10  # as long as the sandbox waits
-EXECUTORS = ("concurrent.futures.process", "concurrent.futures.thread", "joblib.externals.loky.process_executor", "loky.process_executor")
+PROCESS_EXECUTORS = ("concurrent.futures.process", "joblib.externals.loky.process_executor", "loky.process_executor")
 RESOURCE_TRACKERS = ("multiprocessing.resource_tracker", "joblib.externals.loky.backend.resource_tracker", "loky.backend.resource_tracker")
 
 
 def shut_down_pools() -> None:
-    """Let open executors finish their work, and close pools and managers, as a script does when it exits."""
-    steps = [step for name in EXECUTORS if (step := getattr(sys.modules.get(name), "_python_exit", None))]
+    """Let open executors finish their work, and close pools and managers, as a script does when it exits.
+
+    Only the unit's timeout limits process executors. Threads get SHUTDOWN_SECONDS, because a call cannot stop one that it has abandoned.
+    """
+    for name in PROCESS_EXECUTORS:
+        if await_processes := getattr(sys.modules.get(name), "_python_exit", None):
+            await_processes()
+    steps = []
+    if await_threads := getattr(sys.modules.get("concurrent.futures.thread"), "_python_exit", None):
+        steps.append(await_threads)
     if run_finalizers := getattr(sys.modules.get("multiprocessing.util"), "_run_finalizers", None):
         steps.append(lambda: run_finalizers(0))
     if not steps:

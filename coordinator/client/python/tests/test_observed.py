@@ -152,3 +152,8 @@ class Observed(ProjectTest):
             source = (f"import concurrent.futures\ndef f(_):\n    os.kept = concurrent.futures.{kind}PoolExecutor(1)\n"
                       f"    os.kept.submit(os.system, 'sleep 1; echo late; echo done > {kind}.out')")
             self.assertEqual((self.warnings_of(source, 1), Path(kind + ".out").read_text()), ("late\n", "done\n"))
+
+    def test_a_process_executor_may_outlast_the_wait_for_threads(self):
+        source = ("import concurrent.futures, sys\ndef f(_):\n    sys.modules['idlegrid_runner._runner_background'].SHUTDOWN_SECONDS = 1.5\n"
+                  "    os.kept = concurrent.futures.ProcessPoolExecutor(1)\n    os.kept.submit(os.system, 'sleep 3; echo done > a.out')")
+        self.assertEqual((self.warnings_of(source, 1), Path("a.out").read_text()), ("", "done\n"))

@@ -84,6 +84,7 @@ func TestInstalledFindsTheLibraryThatRscriptUses(t *testing.T) {
 		"replaced profile":        {map[string]string{".Rprofile": forbidden, "../home/.Rprofile": userProfile, "../home/lib/aa/DESCRIPTION": release("4")}, "1", ""},
 		"profile for any project": {map[string]string{"../home/.Rprofile": "if (file.exists('a.R')) source('a.R')\n", "a.R": forbidden}, "1", ""},
 		"relative library":        {map[string]string{"relative/aa/DESCRIPTION": release("8")}, "8", ""},
+		"later relative library":  {map[string]string{".Renviron": "R_LIBS_USER=lib\n", "lib/aa/DESCRIPTION": release("3")}, "1", ""},
 		"replaced .Renviron":      {map[string]string{".Renviron": "A=1\n", "../home/.Renviron": "R_LIBS=~/lib\n", "../home/lib/aa/DESCRIPTION": release("4")}, "1", ""},
 		"code in .Renviron":       {map[string]string{".Renviron": "R_TESTS=a.R\n", "a.R": forbidden}, "1", ""},
 		"--vanilla":               {map[string]string{".Rprofile": renv, "renv/library/" + inRenv: release("2"), ".Renviron": "R_LIBS=lib\n", "lib/aa/DESCRIPTION": release("3")}, "1", ""},
