@@ -84,10 +84,10 @@ func createPlaceholder(file string) error {
 	return errors.Join(f.Truncate(placeholderBytes), f.Close(), root.Chtimes(name, time.Unix(1, 0), time.Unix(1, 0)))
 }
 
-// usedOrSkipped returns the files that the unit has found, and has not simply overwritten. A run that reaches its limit may not get as far
-// as the first trial run, so the files that it has not seen do not count.
-func (e *earlierResults) usedOrSkipped() []string {
+// usedOrSkipped returns the files that the unit has not simply overwritten. A run that was cut short may not have got as far as the first
+// trial run, so the files that it has not seen then do not count.
+func (e *earlierResults) usedOrSkipped(isCutShort bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.uses)), func(name string) bool {
-		return e.uses[name] == notSeen || e.uses[name] == overwritten
+		return e.uses[name] == overwritten || e.uses[name] == notSeen && isCutShort
 	})
 }

@@ -137,7 +137,7 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 		`test -e out && mv out old; date >out`:                                               "",
 		`test -e out && test $(stat -c%s out) -gt 1000 || date >out`:                         "out",
 		`ln -s /tmp/none e; test -e e/out || { rm -f e; mkdir e; date >e/out; }`:             "e/out",
-		`test -e a && { date >a; exit; }; date >a; test -e unreached; date >unreached`:       "",
+		`test -e a && { date >a; exit; }; date >a; test -e unreached; date >unreached`:       "unreached",
 		`test -e sent; date >sent`:                                                           "",
 		`test -e old; rm -f old; date >old`:                                                  "",
 		`test -d folder || mkdir folder; : 9>a.lock`:                                         "",
@@ -150,10 +150,11 @@ func TestRewrittenFilesAreObserved(t *testing.T) {
 	}
 }
 
+// The second trial run ends in the first sleep, and never reaches the other file.
 func TestSkippedFileOfALongUnitIsObserved(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	u := observed(shell(`test -e notes || date >notes; sleep 5`))
+	u := observed(shell(`if test -e notes; then sleep 5; fi; date >notes; test -e later || date >later; sleep 5`))
 	u.TrialCPU = time.Second
 	r := run(t, newPool(t, executor.Options{}), program(), u)
 	if o, _ := jobs.DecodeObservation(r.Observation); !o.Partial || strings.Join(o.Rewritten, " ") != "notes" {

@@ -62,7 +62,8 @@ func (e *execution) finishTrial(failed bool) {
 	}
 	e.trial.close()
 	if earlier := e.trial.earlier; earlier != nil {
-		e.done.Observation = jobs.Observation{Rewritten: earlier.usedOrSkipped()}.Encode()
+		isCutShort := e.done.GetFailure().GetKind() == gridv1.FailureKind_FAILURE_KIND_TIMEOUT
+		e.done.Observation = jobs.Observation{Rewritten: earlier.usedOrSkipped(isCutShort)}.Encode()
 		return
 	}
 	seen := e.trial.observation()

@@ -29,7 +29,9 @@ const (
 	applied <- grep("^([/~\\\\]|.:)", named(), value = TRUE)
 	if (nzchar(Sys.getenv("IDLEGRID_RENVIRON"))) readRenviron(".Renviron")
 	cache <- tryCatch(file.path(tools::R_user_dir("renv", "cache"), "library"), error = function(e) "")
-	if (!all(named() %in% applied)) .libPaths(c(vapply(named(), .expand_R_libs_env_var, ""), .libPaths()))
+	standard <- normalizePath(c(applied, .Library.site, .Library), "/", mustWork = FALSE)
+	fromProfile <- .libPaths()[cumsum(.libPaths() %in% standard) == 0]
+	if (!all(named() %in% applied)) .libPaths(c(fromProfile, vapply(named(), .expand_R_libs_env_var, ""), .libPaths()))
 	renv <- Sys.getenv(c("RENV_PROFILE", "RENV_PATHS_LIBRARY", "RENV_PATHS_LIBRARY_ROOT"))
 	answer <- c(as.character(getRversion()), R.version$platform, renv[1], path.expand(c(renv[2:3], cache)), .libPaths())
 	writeLines(c("<idlegrid>", enc2utf8(answer), "</idlegrid>"), useBytes = TRUE)
