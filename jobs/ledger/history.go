@@ -19,6 +19,7 @@ type History struct {
 	EarlierFailures uint64 // failures before the agent's latest success
 	// RecentFailures counts the failures since then, except of units that have failed permanently and on another agent too.
 	RecentFailures uint64
+	RecentUnits    uint64      // the different units among the recent failures
 	Refuted        uint64      // the recent failures whose units another agent completed
 	Example        jobs.Digest // the first report with a refuted failure, or else with a recent one; zero if there is none
 	QuietExits     uint64      // among all of the agent's failures; see QuietExitText
@@ -36,6 +37,7 @@ type results struct {
 
 	// Of the trailing failures. These change with the units' verdicts.
 	unconfirmed, refuted uint64
+	units                uint64 // of the unconfirmed ones: those that are the author's latest failure of their unit
 }
 
 func resultsOf(entries []entry, hour uint32, counter uint64) results {
@@ -102,6 +104,7 @@ func (h *history) summary() History {
 		}
 		sum.EarlierFailures -= r.results.trailingFailures
 		sum.RecentFailures += r.results.unconfirmed
+		sum.RecentUnits += r.results.units
 		sum.Refuted += r.results.refuted
 	}
 	return sum
@@ -137,14 +140,23 @@ func countFailures(entries []entry, v *verdict, by uint64) {
 	if v.status == Failed && failedOnSeveralAgents(entries) {
 		return
 	}
+	latest := map[*author]*report{}
 	for i := range entries {
 		e := &entries[i]
-		if r := &e.report.results; e.isTrailingFailure(r) {
-			r.unconfirmed += by
-			if v.status == Accepted && v.from.report.author != e.report.author {
-				r.refuted += by
-			}
+		r := &e.report.results
+		if !e.isTrailingFailure(r) {
+			continue
 		}
+		r.unconfirmed += by
+		if v.status == Accepted && v.from.report.author != e.report.author {
+			r.refuted += by
+		}
+		if other := latest[e.report.author]; other == nil || compareAge(other, e.report) < 0 {
+			latest[e.report.author] = e.report
+		}
+	}
+	for _, r := range latest {
+		r.results.units += by
 	}
 }
 

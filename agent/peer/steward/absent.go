@@ -28,6 +28,13 @@ func (s *Steward) absentFor(l *lender, agent jobs.AgentID, now time.Time) func([
 	}
 }
 
+// mayReturn returns the Ask.mayReturn function.
+func (s *Steward) mayReturn(members []peer.Member, now time.Time) func(jobs.AgentID) bool {
+	return func(id jobs.AgentID) bool {
+		return s.o.Store.SeenLately(id, now) || slices.ContainsFunc(members, func(m peer.Member) bool { return m.ID == id })
+	}
+}
+
 // absentAgents returns the agents that a job is open to and that cannot try it now: recent members that are offline, and online
 // PCs that offer no cores. The second kind matters in the morning, when PCs return together with their owners.
 func absentAgents(job *manifest.Manifest, members, recent []peer.Member) (absent []jobs.AgentID) {

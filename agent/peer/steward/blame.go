@@ -1,8 +1,6 @@
 package steward
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"idlegrid/jobs"
@@ -59,21 +57,22 @@ type blame struct {
 	hopeful  bool // an available agent can run the job, or may turn out to
 	expired  bool // the shard has waited long enough, so no agent is blamed
 
-	awaitsAbsent bool // see awaitsAbsentAgents; it implies hopeful
+	awaitsAbsent bool // an absent agent may yet succeed; it implies hopeful
 }
 
-// assessBlame rates the agents. It uses only Agent, Others and Absent of ask, and Agent may be zero.
+// assessBlame rates the agents. It uses only Agent, Others, Absent and mayReturn of ask, and Agent may be zero.
 func (l *lender) assessBlame(led *ledger.Ledger, ask Ask, now time.Time) *blame {
 	all, counts := rateAgents(led, l.trials), led.Counts(now)
+	l.keepSuspicions(all, led, now)
 	l.doubt.update(counts.Accepted, len(all.failing()) > 0, l.onHold, now)
-	awaitsAbsent := l.awaitsAbsentAgents(all, ask, now)
+	available := all[ask.Agent].proven() || l.anotherMaySucceed(all, ask.Agent, ask.Others, now)
+	awaitsAbsent := l.awaitsAbsentAgents(all, ask, now) || !available && all.worksElsewhere(ask.mayReturn)
 	return &blame{
 		standings:    all,
 		awaitsAbsent: awaitsAbsent,
 		jobWorks:     counts.Accepted >= provenJobSuccesses,
-		hopeful: awaitsAbsent || all[ask.Agent].proven() || l.anotherMaySucceed(all, ask.Agent, ask.Others, now) ||
-			counts.Failed == 0 && l.absentAgentMaySucceed(all, now),
-		expired: l.doubt.expired(now),
+		hopeful:      awaitsAbsent || available || counts.Failed == 0 && l.interruptedAgentMaySucceed(all, now),
+		expired:      l.doubt.expired(now),
 	}
 }
 
@@ -96,18 +95,39 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 	return l.doubt.awaits(now) && others(all.failing())
 }
 
-// absentAgentMaySucceed reports whether the job has only failed on agents on which its program never worked, and did better on one
-// that may have no cores now, for example because its owner has returned. Doing better means a success, or a run that lasted much
-// longer than the failed ones before it was interrupted. A lease that may have passed without progress counts only for an hour,
-// and only against few failing agents.
-func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
+// worksElsewhere reports whether the suspect agents look broken, and the job has worked on another agent that may return. An agent on
+// which the program has worked looks broken only if it fails several different units, and no second such agent is suspect. Otherwise
+// the inputs are the likely cause. mayReturn may be nil, which means that every agent may.
+func (all standings) worksElsewhere(mayReturn func(jobs.AgentID) bool) bool {
+	looksBroken, workedBefore := false, 0
+	for _, s := range all {
+		looksBroken = looksBroken || s.suspect && (!s.runsProgram || s.RecentUnits >= minSuspectStreak)
+		if s.suspect && s.runsProgram && !s.faulty {
+			workedBefore++
+		}
+	}
+	if !looksBroken || workedBefore > 1 || len(all.failing()) >= conclusiveFailingAgents {
+		return false
+	}
+	for agent, s := range all {
+		if s.proven() && (mayReturn == nil || mayReturn(agent)) {
+			return true
+		}
+	}
+	return false
+}
+
+// interruptedAgentMaySucceed reports whether the job has only failed on agents on which its program never worked, and ran much longer on
+// one that was interrupted, for example because its owner has returned. A lease that may have passed without progress counts only for
+// an hour, and only against few failing agents.
+func (l *lender) interruptedAgentMaySucceed(all standings, now time.Time) bool {
 	failing := all.failing()
 	if len(failing) == 0 || len(failing) >= conclusiveFailingAgents || all.anyRunsProgram(failing) {
 		return false
 	}
-	muchLonger, anySuspect := LeaseWork, false
+	muchLonger := LeaseWork
 	for _, agent := range failing {
-		muchLonger, anySuspect = max(muchLonger, 2*l.leases.longest[agent]), anySuspect || all[agent].suspect
+		muchLonger = max(muchLonger, 2*l.leases.longest[agent])
 	}
 	if len(failing) >= manyFailingAgents || now.Sub(l.doubt.since) > awaitBusyAgents {
 		muchLonger += maxLeaseWithoutProgress
@@ -117,8 +137,7 @@ func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
 			return true
 		}
 	}
-	// A success says little about one or two other units, whose inputs may be bad.
-	return anySuspect && slices.ContainsFunc(slices.Collect(maps.Values(all)), standing.proven)
+	return false
 }
 
 // withholds reports whether an agent gets only probes. Strong evidence against it holds even while no other agent is available.

@@ -54,3 +54,55 @@ func TestJobWaitsForAnAbsentAgentThatDidBetter(t *testing.T) {
 		})
 	}
 }
+
+// Agent 1 succeeds once and goes off. Agent 2 has succeeded too, and is then alone for three hours.
+func TestLonePCOnWhichTheJobHasWorked(t *testing.T) {
+	const units = 30
+	breaks := changesAt(time.Minute, works(10*time.Second), failsAfter(time.Second))
+	breaksBesideLongUnit := func(unit uint64, at time.Duration) (time.Duration, bool) {
+		if unit == 3 && at < time.Minute {
+			return time.Hour, false
+		}
+		return breaks(unit, at)
+	}
+	for name, c := range map[string]struct {
+		lone   behaviour
+		gone   bool   // agent 1 was last seen too long ago
+		failed uint64 // after three hours; the job waits if there are none
+	}{
+		"it breaks":                       {breaks, false, 0},
+		"an earlier unit succeeds later":  {breaksBesideLongUnit, false, 0},
+		"the last three inputs are bad":   {badInputs(units-3, units-1, 10*time.Second), false, 0},
+		"the last two inputs are bad":     {badInputs(units-2, units-1, 10*time.Second), false, 2},
+		"three inputs in between are bad": {badInputs(10, 12, 10*time.Second), false, 3},
+		"the other PC will not return":    {badInputs(units-3, units-1, 10*time.Second), true, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newTable(t, units, 1).withRetries(2)
+			b.done(1, 0)
+			lone := &pc{behaviour: c.lone, id: 2, running: map[uint64]modelRun{}, mayReturn: func(jobs.AgentID) bool { return !c.gone }}
+			runAlone := func(d time.Duration) {
+				for end := b.now.Add(d); b.now.Before(end) && b.led.Counts(b.now).Open > 0; b.after(3 * time.Second) {
+					b.stepAmong(lone, func([]jobs.AgentID) bool { return false })
+				}
+			}
+			runAlone(3 * time.Hour)
+			counts := b.led.Counts(b.now)
+			if waits := counts.Open > 0; counts.Failed != c.failed || waits != (c.failed == 0) || !waits && b.now.Sub(epoch) > 5*time.Minute {
+				t.Fatalf("after %s: %+v", b.now.Sub(epoch), counts)
+			}
+			b.after(maxDoubt)
+			if runAlone(10 * time.Minute); b.led.Counts(b.now).Open > 0 {
+				t.Errorf("after %s: %+v", maxDoubt, b.led.Counts(b.now))
+			}
+		})
+	}
+}
+
+func TestJobThatFailsOnTwoPCsOnWhichItHasWorkedEnds(t *testing.T) {
+	b := newTable(t, 30, 1).withRetries(2)
+	b.done(3, 0)
+	if b.runAmong(10*time.Minute, newPCs(times(2, badInputs(15, 29, 10*time.Second))...), 0, true); b.led.Counts(b.now).Failed != 15 {
+		t.Errorf("%+v", b.led.Counts(b.now))
+	}
+}

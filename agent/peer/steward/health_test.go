@@ -56,12 +56,13 @@ func badInputs(first, last uint64, takes time.Duration) behaviour {
 // pc is a model of a worker with two slots. It exchanges once a second, and units are bundles.
 type pc struct {
 	behaviour
-	id       int
-	running  map[uint64]modelRun
-	health   gridv1.AgentHealth
-	withheld time.Duration // in total
-	runs     int
-	absent   func([]jobs.AgentID) bool // as in Ask
+	id        int
+	running   map[uint64]modelRun
+	health    gridv1.AgentHealth
+	withheld  time.Duration // in total
+	runs      int
+	absent    func([]jobs.AgentID) bool // as in Ask
+	mayReturn func(jobs.AgentID) bool   // likewise
 }
 
 type modelRun struct {
@@ -92,7 +93,7 @@ func (b *table) step(p *pc, poolSize int) {
 }
 
 func (b *table) stepAmong(p *pc, others func([]jobs.AgentID) bool) {
-	ask := Ask{Agent: agent(p.id), Others: others, Absent: p.absent}
+	ask := Ask{Agent: agent(p.id), Others: others, Absent: p.absent, mayReturn: p.mayReturn}
 	for bundle, run := range p.running {
 		switch {
 		case b.now.Before(run.ends):

@@ -42,6 +42,7 @@ type Ask struct {
 	Absent func(but []jobs.AgentID) bool
 
 	progress      map[uint64]progress                            // by held bundle; optional
+	mayReturn     func(jobs.AgentID) bool                        // the agent is online or was seen lately; optional
 	hasCheckpoint func(bundle uint64) bool                       // optional
 	failureSample *gridv1.FailureSample                          // optional
 	notStarted    bool                                           // none of the held units has started
@@ -82,6 +83,8 @@ type lender struct {
 	pace   pace
 	probes map[jobs.AgentID]*probeSchedule // of the agents from which work is withheld
 
+	suspicions map[jobs.AgentID]suspicion
+
 	failureSample *gridv1.FailureSample // the latest; may be nil
 
 	onHold       bool // the job was held at the last exchange
@@ -100,7 +103,7 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
 		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
-		pace: pace{measured: map[jobs.AgentID]capability{}},
+		pace: pace{measured: map[jobs.AgentID]capability{}}, suspicions: map[jobs.AgentID]suspicion{},
 	}
 }
 

@@ -91,6 +91,7 @@ func (t *trialLog) addTo(all standings) {
 				s.RecentFailures += failures
 			}
 			s.RecentFailures += streak.refuted
+			s.RecentUnits = max(s.RecentUnits, uint64(len(streak.open))+streak.refuted) // Trials may repeat reported units.
 			s.Refuted += streak.refuted
 			s.QuietExits += streak.quietExits
 			all[agent] = s

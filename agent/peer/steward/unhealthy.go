@@ -38,7 +38,7 @@ type exampleFailure struct {
 // addBlame adds to a summary the agents from which a shard's units are withheld, and whether it waits for absent agents. Faulty
 // agents follow from the ledger, so every steward of the shard can name them until the job expires. The caller holds the lock.
 func (s *Steward) addBlame(reply *gridv1.SummaryReply, shard jobs.ShardID, members []peer.Member, now time.Time) error {
-	l, trials, ask := s.shards[shard], s.pastTrials[shard], Ask{Others: othersIn(members, jobs.AgentID{})}
+	l, trials, ask := s.shards[shard], s.pastTrials[shard], Ask{Others: othersIn(members, jobs.AgentID{}), mayReturn: s.mayReturn(members, now)}
 	if l != nil {
 		trials, ask.Absent = l.trials, s.absentFor(l, ask.Agent, now)
 		ask.Others = s.withSleepers(ask.Others, shard.Job, l, now)
