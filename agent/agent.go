@@ -163,7 +163,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	a.steward = steward.New(steward.Options{
 		Store: a.node.Store, Self: a.node.ID(), Members: a.node.Members, Wake: a.node.Wake, Behind: a.behind,
 		Lease: o.Lease, Learn: a.learn, Tell: a.tellSteward, Summarize: a.askForSummary, Blobs: a.node.CountedBlobs,
-		Sleepers: sleepers{a.node}, Log: o.Log,
+		Sleepers: sleepers{a.node}, CheckStewards: a.node.CheckStewards, Log: o.Log,
 	})
 	gridv1.RegisterStewardServer(a.node.Server, a.steward)
 	gridv1.RegisterControlServer(a.node.Server, &control{agent: a})
@@ -221,7 +221,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 			NetworkRate: n.Throttle.ExpectedRate,
 		},
 		Pool: worker.Pool{
-			Members: n.Members, Steward: a.steward, Lease: a.o.Lease,
+			Members: n.Members, Steward: a.steward, Lease: a.o.Lease, CheckStewards: n.CheckStewards,
 			Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
 				return n.Dialer.Conn(address, id)
 			},

@@ -266,6 +266,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	c.gather = throughput.New(throughput.Options{
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.accountRound, Log: c.o.Log,
 		Watched: func() bool { return c.page != nil && c.page.Followed() }, Health: c.inventory.UpdateFaults, Machines: c.inventory.Machines,
+		CheckStewards: c.node.CheckStewards,
 	})
 	c.archiver = archiver.New(archiver.Options{
 		Store: c.node.Store, Identity: c.node.Identity, Members: c.node.Members, Dial: dial, Log: c.o.Log.With("component", "archiver"),

@@ -77,7 +77,12 @@ const (
 
 // Stewards returns the shard's stewards, the first choice first.
 func Stewards(s jobs.ShardID, members []Member) []Member {
-	return Rank(binary.BigEndian.AppendUint32(s.Job[:], s.Shard), members, Copies)
+	return StewardCandidates(s, members, Copies)
+}
+
+// StewardCandidates returns at most n agents: the shard's stewards, and behind them those that would replace them.
+func StewardCandidates(s jobs.ShardID, members []Member, n int) []Member {
+	return Rank(binary.BigEndian.AppendUint32(s.Job[:], s.Shard), members, n)
 }
 
 // BlobCounts says how many blobs have which copies: as many as there should be; fewer, and one of them on an agent that

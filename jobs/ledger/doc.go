@@ -59,7 +59,8 @@
 // # Stopped units
 //
 // A ledger does not read Stop records, because released peers would then disagree about a status. Agents report a stopped unit as
-// a timeout that leaves no retries (MakeStopsFinal). As after any failure, a success still wins.
+// a timeout that leaves no retries (MakeStopsFinal). As after any failure, a success still wins. The caller checks that a Stop record
+// names the unit.
 //
 // # Accounting
 //

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/local"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
@@ -234,6 +235,8 @@ func checkCoordinator(address string, err error) *Finding {
 func checkDisk(free int64, err error) *Finding {
 	const remedy = "free space on the state folder's disk, and make sure that the service can write there"
 	switch {
+	case errors.Is(err, durable.ErrHung):
+		return reported(disk.failed(err, node.HungDiskRemedy), gridv1.ProblemKind_PROBLEM_KIND_DISK_ERROR, "")
 	case err != nil:
 		return reported(disk.failed(err, remedy), gridv1.ProblemKind_PROBLEM_KIND_DISK_ERROR, "")
 	case free <= 0:

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -85,6 +87,9 @@ func (m *Monitor) checkSettings() []*Finding {
 		checkPeersClocks(m.Node.Clock()),
 		checkCertificate(time.Now(), id.RenewAt(), id.Caller().NotAfter),
 	}
+	if err := m.Node.Disk(); errors.Is(err, durable.ErrHung) {
+		findings = append(findings, checkDisk(0, err))
+	}
 	if m.Node.Unreachable() {
 		findings = append(findings, checkReach(port, "TCP", m.Node.Address(), errUnreachable))
 	}
@@ -133,12 +138,15 @@ func (m *Monitor) policyValues() (*policy.Values, error) {
 // checkSurroundings runs the checks that are slow, or whose results the owner can change.
 func (m *Monitor) checkSurroundings(ctx context.Context) []*Finding {
 	free, _, err := m.Free()
+	if diskErr := m.Node.Disk(); !errors.Is(diskErr, durable.ErrHung) { // checkSettings reports a hang, and its end, promptly.
+		err = cmp.Or(diskErr, err)
+	}
 	udpErr := m.Node.ProbeUDP()
 	if udpErr != nil { // The peers may just have gone off.
 		udpErr = m.Node.ProbeUDP()
 	}
 	findings := []*Finding{
-		checkDisk(free, cmp.Or(m.Node.Disk(), err)),
+		checkDisk(free, err),
 		checkDNS(ctx, m.Node.Grid().Coordinators, net.DefaultResolver.LookupHost),
 		checkReach(udp, "UDP", m.Node.Address(), udpErr),
 		m.checkPower(ctx),

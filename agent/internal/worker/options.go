@@ -95,6 +95,8 @@ type Pool struct {
 	Dial    func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
 	Steward link.LocalSteward
 	Lease   steward.Lease // zero: the defaults
+	// CheckStewards is link.Options.Check.
+	CheckStewards func(jobs.ShardID)
 }
 
 // Hooks report the worker's activity. All are optional, and none may block.

@@ -63,7 +63,7 @@ func New(o Options) *Worker {
 	storage := o.Storage
 	w.stewards = link.NewStewards(link.Options{
 		Self: o.Author.ID, Members: o.Pool.Members, Dial: o.Pool.Dial, Local: o.Pool.Steward, Lease: o.Pool.Lease,
-		Store: storage.Store, Log: w.log,
+		Store: storage.Store, Check: o.Pool.CheckStewards, Log: w.log,
 	})
 	w.checkpoints = checkpoints.New(checkpoints.Options{
 		Self: o.Author.ID, Key: o.Author.Key, Chain: o.Author.Chain,

@@ -4,15 +4,18 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
+	"time"
 
 	"idlegrid/jobs"
 )
 
 // Disk is what is known of the disk under a state folder: whoever writes there does it through Do. A write that
-// fails, for whatever reason, makes the disk bad until Recover finds that it works again. A nil Disk only writes.
+// fails, for whatever reason, makes the disk bad until Recover finds that it works again. So does a hang; see WatchForHangs.
+// A nil Disk only writes.
 type Disk struct {
-	before func() error  // asked before each write; nil: nobody is
-	failed chan struct{} // holds a token when the disk went bad
+	before  func() error  // asked before each write; nil: nobody is
+	failed  chan struct{} // holds a token when the disk went bad
+	overdue chan struct{} // holds a token when a write has taken overdueAfter
 
 	mu  sync.Mutex // guards err
 	err error
@@ -21,7 +24,7 @@ type Disk struct {
 // NewDisk returns a disk that is good. An error of before, which may be nil, is that of a write: so a test fills
 // a disk.
 func NewDisk(before func() error) *Disk {
-	return &Disk{before: before, failed: make(chan struct{}, 1)}
+	return &Disk{before: before, failed: make(chan struct{}, 1), overdue: make(chan struct{}, 1)}
 }
 
 // Do runs one write and returns its error. That something was closed says nothing of the disk, nor does an error
@@ -30,6 +33,7 @@ func (d *Disk) Do(write func() error) error {
 	if d == nil {
 		return write()
 	}
+	defer time.AfterFunc(overdueAfter, func() { signal(d.overdue) }).Stop()
 	err := d.try(write)
 	var known *jobs.Error
 	if err != nil && !errors.Is(err, fs.ErrClosed) && !errors.As(err, &known) {
@@ -51,12 +55,17 @@ func (d *Disk) set(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.err == nil && err != nil {
-		select {
-		case d.failed <- struct{}{}:
-		default: // nobody has looked since the last time
-		}
+		signal(d.failed)
 	}
 	d.err = err
+}
+
+// signal puts a token into a channel, unless it has one.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // Recover makes the disk good if a write works.

@@ -124,6 +124,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 		d.warnOfTwin(s.member.Address)
 	}
 	d.g.epochs.joined(s)
+	d.g.silence.end(s.member.Address)
 	if d.g.roster.put(s, time.Now()) {
 		signal(d.g.superseded)
 	}
@@ -138,6 +139,9 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	if id, boot, err := parseName(n.Name); err == nil {
 		d.g.roster.drop(id, boot)
 		d.g.epochs.departed(id, boot)
+		if address, err := addressOf(n); err == nil {
+			d.g.silence.end(address.String())
+		}
 		signal(d.g.changed)
 	}
 }

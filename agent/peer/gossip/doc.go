@@ -2,7 +2,8 @@
 // only package that imports memberlist.
 //
 // Everything that gossip reports is a hint. Two peers' member lists may differ, detecting a crash takes 20 s to 3 min, and a
-// notification may be lost.
+// notification may be lost. A peer that cannot wait so long probes a few members itself, and excludes the silent ones from its own list
+// (silence.go).
 //
 //	New ──> alone ──Join──> member ──Leave──> left ──Close──> closed
 //	          └────────────────┴───────Close─────────────────────^

@@ -97,6 +97,8 @@ type Gossip struct {
 	roster *roster
 	stats  counters
 
+	silence silence
+
 	packetKey atomic.Pointer[PacketKey]
 	epochs    epochs
 
@@ -109,6 +111,7 @@ type Gossip struct {
 	changed    chan struct{} // Members changed
 	dirty      chan struct{} // state changed
 	superseded chan struct{} // an agent has begun another run, or was revoked
+	excluded   chan struct{} // Exclude was called
 	wakes      chan Wake
 
 	// turn is held for calls into memberlist that must not overlap: it panics on a Leave after its
@@ -153,6 +156,7 @@ func (g *Gossip) run() error {
 	g.start(g.callBack)
 	g.start(g.announce)
 	g.start(g.bury)
+	g.start(g.reprobeExcluded)
 	return nil
 }
 
@@ -164,7 +168,7 @@ func newGossip(o Options) (*Gossip, error) {
 	g := &Gossip{
 		id: jobs.AgentID(jobs.DigestOf(o.Key.Public().(ed25519.PublicKey))), opts: o, log: o.Log, roster: newRoster(),
 		closed: make(chan struct{}), changed: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
-		superseded: make(chan struct{}, 1), wakes: make(chan Wake, maxQueuedWakes),
+		superseded: make(chan struct{}, 1), excluded: make(chan struct{}, 1), wakes: make(chan Wake, maxQueuedWakes),
 		turn: make(chan struct{}, 1), state: o.State.clone(),
 	}
 	g.packetKey.Store(&o.PacketKey)
@@ -215,8 +219,10 @@ func (g *Gossip) callBack() {
 // ID returns this peer's agent ID.
 func (g *Gossip) ID() jobs.AgentID { return g.id }
 
-// Members returns the live members, this peer among them, ordered by ID. The slice is the caller's.
-func (g *Gossip) Members() []peer.Member { return g.roster.members(time.Now()) }
+// Members returns the live members, this peer among them, ordered by ID; see also Exclude. The slice is the caller's.
+func (g *Gossip) Members() []peer.Member {
+	return g.silence.filter(g.roster.members(time.Now()), func(_, excluded bool) bool { return !excluded })
+}
 
 // Boots returns the boot counter of each member. It changes when the member restarts.
 func (g *Gossip) Boots() map[jobs.AgentID]uint64 { return g.roster.boots() }

@@ -79,6 +79,7 @@ func (t *transport) readPackets() {
 			t.g.log.Debug("dropped a gossip packet", "from", from, "err", err)
 			continue
 		}
+		t.g.receivedFrom(from)
 		p := &memberlist.Packet{Buf: append([]byte(nil), packet...), From: from, Timestamp: now}
 		select {
 		case t.packets <- p:

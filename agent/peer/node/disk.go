@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"idlegrid/agent/peer/durable"
 )
 
 // probeEvery is how often a peer with a bad disk tries whether it can write again.
 const probeEvery = 30 * time.Second
+
+// HungDiskRemedy is the advice for durable.ErrHung.
+const HungDiskRemedy = "check the disk and its drivers, or restart the machine; it rejoins by itself when the disk answers"
 
 // Disk returns why this peer cannot write to its state folder; nil: it can, as far as is known.
 func (n *Node) Disk() error { return n.disk.Err() }
@@ -25,10 +30,16 @@ func (n *Node) keepDisk(ctx context.Context) {
 		if err == nil {
 			continue // it works again
 		}
-		n.log.Error("cannot write to the state folder, draining until writes succeed", "folder", n.o.State, "err", err,
-			"hint", "free space on its disk, and make sure that the agent may write there")
-		n.Drain("disk", "cannot write to "+n.o.State+": "+err.Error())
+		hint := "free space on its disk, and make sure that the agent may write there"
+		if errors.Is(err, durable.ErrHung) {
+			hint = HungDiskRemedy
+			n.DrainPublicly("disk", err.Error()) // Unlike a full disk, this is not the owner's doing.
+		} else {
+			n.Drain("disk", "cannot write to "+n.o.State+": "+err.Error())
+		}
 		call(n.hooks.OnDisk, err)
+		// This comes last, because the log may be on the same disk.
+		n.log.Error("cannot write to the state folder, draining until writes succeed", "folder", n.o.State, "err", err, "hint", hint)
 		if !n.awaitDisk(ctx) {
 			return
 		}
@@ -52,4 +63,15 @@ func (n *Node) awaitDisk(ctx context.Context) bool {
 		timer.Reset(jitter(probeEvery))
 	}
 	return true
+}
+
+// syncProbeFile does the smallest write that needs an answer from the disk.
+func (n *Node) syncProbeFile() error {
+	name := durable.TempName()
+	f, err := n.dir.Create(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString("\n")
+	return errors.Join(err, f.Sync(), f.Close(), n.dir.Remove(name))
 }

@@ -123,6 +123,8 @@ type Node struct {
 	damaged  <-chan struct{} // closed when the records turn out to be damaged
 	disk     *durable.Disk
 	drains   drains
+
+	stewardChecks stewardChecks
 	replicas
 	night
 	clocks  clocks
@@ -181,7 +183,8 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), serving: make(chan struct{}, 1),
 		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1), doubts: make(chan struct{}, 1), synced: make(chan peer.Member, 1),
-		night: night{transitions: make(chan transition), staleNotices: make(chan struct{}, 1)},
+		stewardChecks: stewardChecks{due: make(chan struct{}, 1), shards: map[jobs.ShardID]bool{}},
+		night:         night{transitions: make(chan transition), staleNotices: make(chan struct{}, 1)},
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
 	if err := n.open(ctx); err != nil {

@@ -35,6 +35,7 @@ func (n *Node) Serve(ctx context.Context) error {
 	n.stopDuties = n.startDuties(ctx)
 	failpoint.Hit("node.serving")
 	work.Go(func() { n.keepDisk(ctx) })
+	work.Go(func() { n.disk.WatchForHangs(ctx, n.syncProbeFile) })
 	err := n.announceIfWritable()
 	if err != nil {
 		cancel()
@@ -61,6 +62,7 @@ func (n *Node) startDuties(ctx context.Context) (stop func()) {
 		work.Go(func() { n.keepJoined(ctx) })
 		work.Go(func() { n.keepReachable(ctx) })
 	}
+	work.Go(func() { n.keepCheckingStewards(ctx) })
 	work.Go(func() { n.keepSpreading(ctx) })
 	work.Go(func() { n.keepArchive(ctx) })
 	work.Go(func() { n.keepRenewed(ctx) })

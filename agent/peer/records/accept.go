@@ -352,13 +352,14 @@ func (s *Store) verifyReport(a *accepted, r *record.Report, job *summary, now ti
 	switch {
 	case r.Author == s.o.Self || s.o.Reader:
 		return nil
-	case r.Pack.IsZero(), job.over():
-		// Nobody will ask for the packs of a job that is cancelled or sealed, and holders take them no more. Receipts that
-		// nobody looks at are not kept.
-		a.Receipts = nil
+	case job.over():
+		a.Receipts = nil // Holders take no more packs of a job that is cancelled or sealed, and no reader needs them.
 		return nil
+	case r.Pack.IsZero():
+		a.Receipts = nil
+		return job.verifyStops(r)
 	}
-	return s.verifyReceipts(a, r, now)
+	return cmp.Or(job.verifyStops(r), s.verifyReceipts(a, r, now))
 }
 
 // unitsExist checks that the report speaks of this job's shard only.

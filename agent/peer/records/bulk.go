@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer/records/internal/archive"
@@ -19,6 +20,18 @@ const (
 	// batchBytes bounds one message of records, well below the largest message that peers take.
 	batchBytes = 1 << 20
 )
+
+// PushReports offers stored reports of a shard to a peer.
+func (s *Store) PushReports(ctx context.Context, to grpc.ClientConnInterface, shard jobs.ShardID, ids []jobs.Digest) ([]Refusal, error) {
+	return s.push(ctx, gridv1.NewRecordsClient(to), Scope{Shard: shard, Reports: true}, reportKeys(shard, ids))
+}
+
+func reportKeys(shard jobs.ShardID, ids []jobs.Digest) (keys []stored.Key) {
+	for _, id := range ids {
+		keys = append(keys, stored.ReportKey(shard, id))
+	}
+	return keys
+}
 
 // push offers stored records in messages of bounded size.
 func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, keys []stored.Key) ([]Refusal, error) {
@@ -38,10 +51,7 @@ func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Sco
 // keysIn returns the keys of records in a scope. Of manifests and statements it returns only those of some submitters' jobs.
 func (q Query) keysIn(scope Scope, of archive.Submitters, ids []jobs.Digest) (keys []stored.Key, err error) {
 	if scope.Reports {
-		for _, id := range ids {
-			keys = append(keys, stored.ReportKey(scope.Shard, id))
-		}
-		return keys, nil
+		return reportKeys(scope.Shard, ids), nil
 	}
 	places, err := q.locate(ids)
 	for _, p := range places {

@@ -28,7 +28,8 @@
 //
 // A report also needs receipts for its pack from enough holders (peer.Needed). A receipt counts for 120 hours after its holder was
 // last seen, because a PC that is off still has its replica. A report with too few receipts is refused temporarily. Its sender then
-// replicates the pack, calls Store.AddReceipts, and offers the report again.
+// replicates the pack, calls Store.AddReceipts, and offers the report again. A report of a stopped unit is refused in the same way until
+// the store has a Stop record for that unit.
 //
 // # Syncing
 //

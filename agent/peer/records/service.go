@@ -107,11 +107,11 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 	return &gridv1.PushReply{Kept: DigestsToProto(kept), Refused: RefusalsToProto(refused)}, nil
 }
 
-// mayPush says what a role may bring here: people their own words, which the store looks at once more, and
-// peers anything. Manifests of submitters go through the coordinator.
+// mayPush decides which records a role may push. Peers push any, and people their own statements, which the store verifies. A submitter
+// also returns reports that it has pulled. Manifests of submitters go through the coordinator.
 func mayPush(role peer.Role, typ string) error {
 	switch {
-	case role == peer.Agent, role == peer.Coordinator,
+	case role == peer.Agent, role == peer.Coordinator, role == peer.Submitter && typ == record.TypeReport,
 		role == peer.Submitter && (typ == record.TypeRuling || typ == record.TypeCancel || typ == record.TypeSeal || typ == record.TypeFetched),
 		(role == peer.Submitter || role == peer.Operator) && (typ == record.TypeControl || typ == record.TypeStop),
 		role == peer.Operator && typ == record.TypeCancel:

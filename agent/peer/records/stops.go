@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -28,6 +29,18 @@ func (j Job) StoppedUnits() []uint64 {
 func (j Job) IsStopped(unit uint64) bool {
 	_, found := slices.BinarySearch(j.StoppedUnits(), unit)
 	return found
+}
+
+// verifyStops refuses a report of a stopped unit that no Stop record names. The refusal is temporary, because that record may yet arrive.
+func (j Job) verifyStops(r *record.Report) error {
+	for _, b := range r.Bundles {
+		for i := range b.Units {
+			if u := &b.Units[i]; ledger.IsStopped(u.Failure) && !j.IsStopped(u.Unit) {
+				return jobs.Errorf(jobs.NotFound, "agent %s reports unit %d as stopped, but no Stop record names it", r.Author.Short(), u.Unit)
+			}
+		}
+	}
+	return nil
 }
 
 // StopReporters returns the agents that report a shard's stopped units if no worker does, in the order in which they do so.

@@ -73,9 +73,12 @@
 //   - The failures of an agent without a success are excused while another agent may yet succeed.
 //   - An agent is suspect after 3 failures in a row, or up to 12 if the job often fails elsewhere. It is faulty once as many of those
 //     units have succeeded elsewhere (standing.go). Such an agent gets only probes: single units, after a back-off of 2 s to 5 min.
-//     One success clears it (probe.go).
+//     One success clears it (probe.go), unless the agent already held that unit when it became suspect (suspicion.go).
 //   - If a unit fails on an agent that has run the job successfully, its input is the likely cause. At most three failures on
 //     other agents are then excused.
+//   - A suspect also gets only probes while an agent on which the job has worked is online, or was seen in the last five days. If the
+//     suspect has run the job successfully itself, that applies only if it has failed three different units in a row, and no second such
+//     agent is suspect. The wait ends when ten agents are failing, or four days after the first failure that no success has followed.
 //
 // The steward holds a shard, and grants no new leases, when max_failures units have failed. Without that key, it does so when 20
 // units have failed and none has succeeded. Each shard counts separately; see records.Job.HeldForFailures.
@@ -101,10 +104,11 @@
 //
 // These rules have known limits:
 //
-//   - With retries: 0, a PC that breaks during a job fails the units that it gets before its first failure is reported.
-//   - A broken PC can fail units or get a job held if it has succeeded in the shard before and is now alone. The same happens if
-//     three broken PCs are online, if the steward has never seen the absent PCs, or if its release lacks these rules. gridctl release
-//     and gridctl retry recover the job.
+//   - With retries: 0, a PC that breaks during a job fails the units that it gets before its first failure is reported. If it is alone,
+//     it does so until it is suspect. With any retries, it can then fail a shard's last one or two units.
+//   - Broken PCs can fail units or get a job held if two of them have succeeded in the shard before and are now alone. The same happens if
+//     three are online before the first success, if the steward has never seen the absent PCs, or if its release lacks these rules.
+//     gridctl release and gridctl retry recover the job.
 //   - A steward does not know an absent agent's platform, memory or policy. A broken job that only one or two agents can run
 //     therefore waits for the full four days, unless it is cancelled or expires.
 //
@@ -146,6 +150,9 @@
 //     for that sync for at most a third of a period.
 //   - Every peer that has reports of the shard offers them (node.Options.OfferWithin). This saves the finished work when all three
 //     stewards are new. The period must therefore be longer than gossip needs to spread a change.
+//
+// After a power cut, gossip lists the former stewards for minutes. A worker that gets no answer, and an agent that is asked about a shard
+// which it does not steward, therefore probe them (node.Node.CheckStewards). A waiting command returns the reports of its saved results.
 //
 // Reports may also be on PCs that are asleep or off. Their sleep notices list the finished bundles, which are then not leased. The
 // steward also wakes sleeping PCs for units that wait. See sleepers.go and package wake.

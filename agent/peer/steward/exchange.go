@@ -52,10 +52,14 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 	if err != nil {
 		return nil, err
 	}
+	ask.mayReturn = s.mayReturn(members, time.Now())
 	reply := &gridv1.ExchangeReply{AgainMs: uint32(s.o.Lease.Period.Milliseconds())}
 	at := place{scope.Shard, s.placement.stewards(scope.Shard, members)}
 	if !at.keptBy(s.o.Self) {
 		s.forget(scope.Shard)
+		if s.o.CheckStewards != nil {
+			s.o.CheckStewards(scope.Shard) // The caller may have found that they are off.
+		}
 		reply.NotSteward = true
 		return reply, nil
 	}

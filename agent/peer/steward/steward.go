@@ -36,7 +36,9 @@ type Options struct {
 	Blobs func(jobs.ShardID) (peer.BlobCounts, bool)
 	// Sleepers connects the steward to the PCs that are asleep or off. It is optional.
 	Sleepers Sleepers
-	Log      *slog.Logger
+	// CheckStewards has a shard's stewards probed, and must not block. It is optional.
+	CheckStewards func(jobs.ShardID)
+	Log           *slog.Logger
 }
 
 // Steward lends the shards that placement gives to this agent. It answers Steward calls.

@@ -42,6 +42,8 @@ func faults() []fault {
 		}, func(n simnet.Counts) int { return n.Late }),
 		weather("duplicates", func(n *simnet.Network, share float64) { n.SetDuplicates(share / 2) }, func(n simnet.Counts) int { return n.Twice }),
 		{"full disk", (*chaos).fullDisk},
+		{"hanging disk", (*chaos).hangingDisk},
+		{"breaking PC", (*chaos).breakingPC},
 		{"flipped bit", (*chaos).flippedBit},
 		{"lost state", (*chaos).lostState},
 		{"lost copies", (*chaos).lostCopies},

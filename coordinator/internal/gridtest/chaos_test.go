@@ -119,6 +119,9 @@ type chaos struct {
 	byProgram map[jobs.Digest]*work
 	knew      map[knowing]bool // who was seen to know that a job has ended
 	wrong     []string         // what happened and must not
+
+	breaking   *gridtest.Machine // see breakingPC; nil: none
+	failedRuns int               // of that PC
 }
 
 // knowing is a machine and a job.
@@ -384,6 +387,9 @@ func (c *chaos) work(u gridtest.Unit) gridtest.Result {
 	switch u.On {
 	case c.brokenPC():
 		return gridtest.Result{Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "illegal instruction"}}
+	case c.breaking:
+		c.failedRuns++
+		return missingLibrary(u)
 	case c.slowPC():
 		// It saves no checkpoints: they count progress in time, and so would be ahead of the whole unit on other PCs.
 		return gridtest.Result{Takes: slowdown * takes, Outcome: gridtest.Compute(u.Program, u.Number)}

@@ -17,7 +17,7 @@
 //		})
 //	}
 //
-// The verbs are Start, Stop, Cut, Wipe, Lose, Fill, Skew, Move and Clone of a Machine; Partition, CutWays and Heal of
+// The verbs are Start, Stop, Cut, Wipe, Lose, Fill, HangDisk, Skew, Move and Clone of a Machine; Partition, CutWays and Heal of
 // the Grid; Submit of a
 // User; Await and Cancel of a Job. What happened is asked of the records (Counts, LedgersEqual, Acknowledged,
 // Missing), of what ran (Ran, RanOn, Each), and of a submitter's own reader (Outcomes, Complete), which

@@ -193,6 +193,7 @@ func (m *Machine) Start() {
 	}
 	m.end = func() error {
 		cancel()
+		m.ReleaseDisk()
 		system.Wait()
 		return errors.Join(<-ended, d.Close())
 	}

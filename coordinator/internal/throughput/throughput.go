@@ -57,7 +57,9 @@ type Options struct {
 	Saw func(accounts.Look, time.Time)
 	// Health receives the health of the live jobs after each round. It is optional.
 	Health func([]JobHealth)
-	Log    *slog.Logger
+	// CheckStewards has a shard's stewards probed, and must not block. It is optional.
+	CheckStewards func(jobs.ShardID)
+	Log           *slog.Logger
 }
 
 // Gatherer asks stewards and keeps the last answers.
@@ -365,6 +367,9 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 		}
 		if err != nil {
 			g.log.Debug("a steward does not answer", "shard", shard, "steward", m.ID, "err", err)
+			if g.o.CheckStewards != nil {
+				g.o.CheckStewards(shard) // Waiting commands get their list of members from the coordinator.
+			}
 			continue
 		}
 		if first == nil {

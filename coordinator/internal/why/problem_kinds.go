@@ -39,7 +39,8 @@ var problemKinds = map[gridv1.ProblemKind]problemKind{
 		text: "the state folder's disk is almost full", remedy: "free space on it", explains: noDisk,
 	},
 	gridv1.ProblemKind_PROBLEM_KIND_DISK_ERROR: {
-		text: "the agent cannot write to its state folder", remedy: "free space, and check the folder's permissions", explains: noDisk,
+		text: "the agent cannot write to its state folder", remedy: "free space, and check the disk and the folder's permissions",
+		explains: noDisk,
 	},
 	gridv1.ProblemKind_PROBLEM_KIND_TCP_BLOCKED: {
 		text: "other machines cannot connect to the agent", remedy: "open the agent's TCP and UDP port in every firewall", explains: noConnection,

@@ -28,6 +28,8 @@ type Options struct {
 	Store   *records.Store
 	Lease   steward.Lease
 	Log     *slog.Logger
+	// Check has a shard's stewards probed, and must not block. It is optional.
+	Check func(jobs.ShardID)
 }
 
 // Stewards finds and calls the stewards of all shards. Background tasks may read its Options and call Exchange and
@@ -42,6 +44,9 @@ type Stewards struct {
 // NewStewards returns a Stewards.
 func NewStewards(o Options) *Stewards {
 	o.Lease = o.Lease.OrDefault()
+	if o.Check == nil {
+		o.Check = func(jobs.ShardID) {}
+	}
 	return &Stewards{Options: o, timeouts: timeouts{slowAt: map[jobs.AgentID]time.Time{}}}
 }
 
@@ -63,7 +68,16 @@ func (s *Stewards) Exchange(ctx context.Context, to peer.Member, req *gridv1.Exc
 	ctx, cancel := context.WithTimeout(ctx, s.timeouts.of(to.ID))
 	defer cancel()
 	client, began := gridv1.NewStewardClient(conn), time.Now()
+	check := func() {
+		if scope, err := records.ScopeFromProto(req.GetShard()); err == nil { // Otherwise the steward refuses the request.
+			s.Check(scope.Shard)
+		}
+	}
+	overdue := time.AfterFunc(checkAfter, check)
 	reply, err := client.Exchange(ctx, req)
+	if overdue.Stop() && jobs.KindOf(err) == jobs.Unavailable {
+		check()
+	}
 	if err == nil {
 		s.timeouts.recordAnswer(to.ID, time.Since(began))
 	}

@@ -9,6 +9,8 @@ import (
 
 const (
 	exchangeTimeout = 10 * time.Second
+	// checkAfter is when an unanswered exchange has the shard's stewards probed. The result is then known before the retry.
+	checkAfter = 2 * time.Second
 	// slowTimeout applies instead after an answer that took longer than slowRoundTrip. It has a price: if such a steward then
 	// hangs, this agent fails over later than the others, and the next steward may have leased its units again.
 	slowTimeout   = 2 * exchangeTimeout

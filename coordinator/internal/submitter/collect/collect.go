@@ -2,7 +2,8 @@
 //
 // Run is the only loop that does so. It works in rounds: each pulls the job's reports, fetches the results that the sink lacks, and
 // gives every unit a row. The polls of package job tell it when another round is worthwhile. The unit of a lost result is open
-// again, and a later round fetches it; see reopenTimeout for the exception.
+// again, and a later round fetches it; see reopenTimeout for the exception. If new stewards lack the reports of collected results, Run
+// gives them its copies (restore.go).
 //
 // The sinks are a results folder (Folder), a callback that sees each unit once (Visitor), and a plain function (Func).
 package collect
@@ -17,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
 
@@ -86,6 +88,8 @@ type collector struct {
 	recomputed   map[uint64]bool // units whose result was lost
 	released     map[job.Pack]bool
 	lastNote     string
+	accepted     uint64         // the results that the sink had after the last complete round
+	stewards     []jobs.AgentID // see restoreReports
 }
 
 // Run collects a job's results. Results that are missing are no error; see Result.
@@ -128,6 +132,7 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 			}
 			status = polls.Status(poll)
 		}
+		c.restoreReports(ctx, status)
 		now := progress{finished: status.Done(), over: status.Runs.Over(), ended: c.job.Ended() != ""}
 		if now.over {
 			observer.show(status)
@@ -141,6 +146,9 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 		}
 		if err := c.checkRound(ctx, now, err); err != nil {
 			return Result{}, err
+		}
+		if err == nil {
+			c.accepted = c.rows.Len() - left.open - left.failed
 		}
 		left.unreachable = cmp.Or(err, left.unreachable)
 		if c.lostSince = cmp.Or(c.lostSince, time.Now()); !now.over || left.lost == 0 || left.delivered > 0 {

@@ -28,6 +28,9 @@ type waitDisplay struct {
 	state     string    // of the first job
 	stranded  bool      // likewise
 	over      bool
+
+	furthest progressState // of the bar, since the jobs got their last run
+	runs     int
 }
 
 func (a *app) newWaitDisplay(j *job.Job, o resultsOptions) *waitDisplay {
@@ -51,12 +54,13 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 		}
 	}
 	var statuses []gridclient.Status
+	runs := 0
 	w.state, w.stranded, w.over = all[0].State, all[0].Stranded, true
 	for _, s := range all {
 		if w.over = w.over && s.Over(); s.State == gridclient.StateUnknown {
 			return
 		}
-		statuses = append(statuses, s.Status)
+		statuses, runs = append(statuses, s.Status), runs+len(s.Runs.Runs)
 	}
 	w.noteLongWait()
 	if w.bar == nil && !w.over && !w.quiet {
@@ -64,12 +68,22 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 		w.bar = w.app.startProgress("agent", &w.pace)
 	}
 	if w.bar != nil {
-		w.bar.Update(gridProgress(statuses...))
+		w.bar.Update(w.withoutSetback(gridProgress(statuses...), runs))
 	}
 	if w.over && w.stopBytes == nil {
 		w.close()
 		w.showDownload()
 	}
+}
+
+// withoutSetback keeps the counts from going backwards while new stewards lack reports, or lost results are recomputed. A retry, which
+// adds a run, does reopen units.
+func (w *waitDisplay) withoutSetback(s progressState, runs int) progressState {
+	if runs == w.runs && s.done < w.furthest.done && !w.over {
+		s.done, s.failed = w.furthest.done, w.furthest.failed
+	}
+	w.furthest, w.runs = s, runs
+	return s
 }
 
 func (w *waitDisplay) noteLongWait() {

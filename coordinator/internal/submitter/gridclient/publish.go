@@ -124,6 +124,20 @@ func (g *Client) PushRuling(ctx context.Context, ruling record.Ruling) error {
 	return err
 }
 
+// PushReports gives a shard's stewards reports that the client has pulled earlier. It fails only if no steward answers. The units
+// of a report that the stewards refuse run again.
+func (g *Client) PushReports(ctx context.Context, shard jobs.ShardID, ids []jobs.Digest) error {
+	stewards := peer.Stewards(shard, g.Members())
+	push := func(ctx context.Context, i int) error {
+		return g.Call(ctx, stewards[i], func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			_, err := g.Store.PushReports(ctx, conn, shard, ids)
+			return err
+		})
+	}
+	_, err := question{enough: len(stewards), hedge: hedgeAfter, ask: push}.of(ctx, len(stewards))
+	return err
+}
+
 // String returns such as "3 agents and the coordinator know".
 func (t Delivery) String() string {
 	who, verb := []string{}, "know"

@@ -1,0 +1,137 @@
+package gridtest_test
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
+)
+
+func TestPCWhoseDiskHangsGivesUpItsRolesAndReturns(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 5, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(60)
+		time.Sleep(15 * time.Second)
+		hung := g.Coordinator.Stewards(j)[0]
+		hung.HangDisk()
+		g.Eventually(time.Minute, "the pool knows", func() bool { return g.Coordinator.Eligible() == 4 })
+		if why := hung.Node().PublicDraining(); why != "its disk does not answer" {
+			t.Errorf("operators read %q", why)
+		}
+		j.Await(90 * time.Second)
+		j.Complete()
+
+		hung.ReleaseDisk()
+		g.Eventually(time.Minute, "the PC is back", func() bool { return g.Coordinator.Eligible() == 5 })
+		next := g.Submit(20)
+		if next.Await(2 * time.Minute); next.RanOn(hung) == 0 {
+			t.Error("the PC runs no units after its disk has answered")
+		}
+	})
+}
+
+// Three PCs run a job. Two go off, and the third breaks. It is also the job's only steward.
+func TestPCThatBreaksWhileAloneFailsNoUnit(t *testing.T) {
+	testenv.Slow(t)
+	for _, absence := range []time.Duration{time.Minute, 3 * time.Hour} {
+		t.Run(absence.String(), func(t *testing.T) {
+			gridtest.Run(t, 3, func(g *gridtest.Grid) {
+				var isBroken atomic.Bool
+				g.Work(func(u gridtest.Unit) gridtest.Result {
+					if u.On == g.Agents[0] && isBroken.Load() {
+						return missingLibrary(u)
+					}
+					return gridtest.Takes(10 * time.Second)(u)
+				})
+				j := g.Submit(60, func(m *manifest.Manifest) { m.Retries = 2 })
+				time.Sleep(30 * time.Second)
+				g.Agents[1].Stop()
+				g.Agents[2].Stop()
+				isBroken.Store(true)
+				time.Sleep(absence)
+				if s := clientStatus(g, j); s.Failed > 0 || absence > time.Minute && (!s.Undecided.Waits || s.Undecided.Error == "") {
+					t.Errorf("while the PC is alone: %+v", s)
+				}
+				g.Agents[1].Start()
+				g.Agents[2].Start()
+				j.Await(10 * time.Minute)
+				j.Complete()
+			})
+		})
+	}
+}
+
+// Six of ten PCs lose power after the first round of units, among them all stewards of the job.
+func TestSurvivorsOfAPowerCutKeepWorking(t *testing.T) {
+	testenv.Slow(t)
+	const agents, survivors, unitTime = 20, 8, 30 * time.Second
+	for _, waiting := range []bool{false, true} {
+		t.Run(fmt.Sprint("a command waits: ", waiting), func(t *testing.T) {
+			gridtest.Run(t, agents, func(g *gridtest.Grid) {
+				g.Work(gridtest.Takes(unitTime))
+				j := g.Submit(gridtest.Slots * (agents + 3*survivors))
+				var command sync.WaitGroup
+				defer command.Wait()
+				if waiting {
+					command.Go(func() { j.CompleteWithin(5 * time.Minute) })
+				}
+				time.Sleep(unitTime + 15*time.Second)
+				cutAt, started := time.Now(), g.Started()
+				cutPowerOfStewardsAndOthers(g, j, agents-survivors)
+				g.Eventually(50*time.Second-time.Since(cutAt), "all survivors start new units", func() bool {
+					return g.Started() >= started+gridtest.Slots*survivors
+				})
+				t.Logf("new units after %s, done after another %s", time.Since(cutAt), j.Await(5*time.Minute))
+				if waiting {
+					j.Each(1, 1)
+				}
+			})
+		})
+	}
+}
+
+func cutPowerOfStewardsAndOthers(g *gridtest.Grid, j *gridtest.Job, count int) {
+	victims := g.Coordinator.Stewards(j)
+	for _, i := range g.Rand.Perm(len(g.Agents)) {
+		if m := g.Agents[i]; len(victims) < count && !slices.Contains(victims, m) {
+			victims = append(victims, m)
+		}
+	}
+	for _, m := range victims {
+		g.Net.Stop(m.IP)
+	}
+	var cuts sync.WaitGroup
+	for _, m := range victims {
+		cuts.Go(m.Cut)
+	}
+	cuts.Wait()
+}
+
+func TestShortOutageOfTheStewardsRepeatsNoUnit(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 8, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Minute))
+		j := g.Submit(2 * 8 * gridtest.Slots)
+		time.Sleep(10 * time.Second)
+		stewards := g.Coordinator.Stewards(j)
+		others := slices.DeleteFunc(append(g.On(), g.Coordinator), func(m *gridtest.Machine) bool { return slices.Contains(stewards, m) })
+		g.Partition(stewards, others)
+		g.Eventually(20*time.Second, "the stewards are excluded", func() bool {
+			return !slices.ContainsFunc(others, func(m *gridtest.Machine) bool { return m.Eligible() > 8-peer.Copies })
+		})
+		g.Heal()
+		g.Eventually(15*time.Second, "the stewards are back", func() bool {
+			return !slices.ContainsFunc(others, func(m *gridtest.Machine) bool { return m.Eligible() < 8 })
+		})
+		j.Await(3 * time.Minute)
+		j.Each(1, 1)
+	})
+}
