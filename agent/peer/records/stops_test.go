@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -39,4 +40,22 @@ func TestStoppedUnitsDoNotHoldAJob(t *testing.T) {
 			t.Errorf("max_failures %d counts the wrong units", limit)
 		}
 	}
+}
+
+func TestReportOfAStoppedUnitNeedsAStopRecord(t *testing.T) {
+	w := newWorld(t)
+	j, s := w.job(), w.store()
+	stop := func(unit uint64) records.Offer {
+		return j.signed(record.TypeStop, (&record.Stop{Job: j.id, Units: []uint64{unit}}).Encode(), w.submitter)
+	}
+	report := j.report(func(r *record.Report) {
+		r.Pack, r.Bundles = jobs.Blob{}, []record.BundleReport{ledger.StopWithoutRun(j.manifest, 3, 0)}
+	})
+	offer := j.signed(record.TypeReport, report.Encode(), w.agents[0])
+	w.add(s, j.offer, stop(2))
+	if kept, refused, err := s.Add(t.Context(), []records.Offer{offer}, false); err != nil || len(kept) > 0 || len(refused) != 1 || refused[0].Final {
+		t.Fatalf("kept %v, refused %v, error %v", kept, refused, err)
+	}
+	w.add(s, stop(3))
+	w.add(s, offer)
 }

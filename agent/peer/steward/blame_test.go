@@ -66,19 +66,20 @@ func TestLonePCOnWhichTheJobHasWorked(t *testing.T) {
 		return breaks(unit, at)
 	}
 	for name, c := range map[string]struct {
-		lone   behaviour
-		gone   bool   // agent 1 was last seen too long ago
-		failed uint64 // after three hours; the job waits if there are none
+		lone    behaviour
+		retries uint32
+		gone    bool   // agent 1 was last seen too long ago
+		failed  uint64 // after three hours; the job waits if there are none
 	}{
-		"it breaks":                       {breaks, false, 0},
-		"an earlier unit succeeds later":  {breaksBesideLongUnit, false, 0},
-		"the last three inputs are bad":   {badInputs(units-3, units-1, 10*time.Second), false, 0},
-		"the last two inputs are bad":     {badInputs(units-2, units-1, 10*time.Second), false, 2},
-		"three inputs in between are bad": {badInputs(10, 12, 10*time.Second), false, 3},
-		"the other PC will not return":    {badInputs(units-3, units-1, 10*time.Second), true, 3},
+		"it breaks":                       {breaks, 1, false, 0},
+		"an earlier unit succeeds later":  {breaksBesideLongUnit, 1, false, 0},
+		"the last three inputs are bad":   {badInputs(units-3, units-1, 10*time.Second), 2, false, 0},
+		"the last two inputs are bad":     {badInputs(units-2, units-1, 10*time.Second), 2, false, 2},
+		"three inputs in between are bad": {badInputs(10, 12, 10*time.Second), 2, false, 3},
+		"the other PC will not return":    {badInputs(units-3, units-1, 10*time.Second), 2, true, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newTable(t, units, 1).withRetries(2)
+			b := newTable(t, units, 1).withRetries(c.retries)
 			b.done(1, 0)
 			lone := &pc{behaviour: c.lone, id: 2, running: map[uint64]modelRun{}, mayReturn: func(jobs.AgentID) bool { return !c.gone }}
 			runAlone := func(d time.Duration) {

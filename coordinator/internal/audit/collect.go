@@ -25,16 +25,17 @@ const (
 // tally counts the runs of each machine in a job's reports. It keeps no report.
 type tally struct {
 	grid    Grid
-	job     records.Job
 	shard   jobs.ShardID
 	counted map[jobs.Digest]bool // reports of shard
 	units   map[jobs.AgentID]uint64
+	// isStopped reports whether a Stop record names a unit.
+	isStopped func(unit uint64) bool
 }
 
 // collect returns the machines that have worked on a job, by host name, and whether a steward of each shard has answered. It asks
 // all stewards and keepers, because a new steward may lack reports. Those in silent are skipped, and those that fail are added to it.
 func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs.AgentID]bool) (machines []Machine, complete bool) {
-	t, members := &tally{grid: f.grid, job: job, units: map[jobs.AgentID]uint64{}}, f.grid.Members()
+	t, members := &tally{grid: f.grid, isStopped: job.IsStopped, units: map[jobs.AgentID]uint64{}}, f.grid.Members()
 	complete = true
 	for n := range job.Manifest.Shards() {
 		t.shard, t.counted = jobs.ShardID{Job: job.ID, Shard: n}, map[jobs.Digest]bool{}
@@ -117,7 +118,7 @@ func (t *tally) countReport(offer records.Offer) error {
 	for _, bundle := range report.Bundles {
 		for _, unit := range bundle.Units {
 			// Older stewards accept a stop that no Stop record has requested. It counts like any other failure.
-			if !ledger.IsStopped(unit.Failure) || !t.job.IsStopped(unit.Unit) || !unit.Outcome.IsZero() {
+			if !ledger.IsStopped(unit.Failure) || !t.isStopped(unit.Unit) || !unit.Outcome.IsZero() {
 				t.units[report.Author]++
 			}
 			t.includeLineage(unit.Lineage)

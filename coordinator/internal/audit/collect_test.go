@@ -22,11 +22,13 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 		Root:     grid.Root(),
 		Describe: func(id jobs.KeyID) Party { return map[jobs.KeyID]Party{enrolled: {Role: "agent"}}[id] },
 	}}
+	counts.isStopped = func(unit uint64) bool { return unit == 0 }
 	unit := func(n uint64, from jobs.AgentID) record.UnitReport {
 		return record.UnitReport{Unit: n, Failure: jobs.Failure{Kind: jobs.FailureTrap}, Lineage: record.Lineage{{From: from, Before: time.Second}}}
 	}
 	bundles := []record.BundleReport{{Units: []record.UnitReport{unit(0, enrolled), unit(1, invented)}}}
 	steward, stops := grid.Identity(grant), []record.BundleReport{{Units: []record.UnitReport{{Failure: ledger.StoppedFailure()}}}}
+	liar, falseStops := grid.Identity(grant), []record.BundleReport{{Units: []record.UnitReport{{Unit: 1, Failure: ledger.StoppedFailure()}}}}
 	for _, c := range []struct {
 		name   string
 		report record.Report
@@ -36,6 +38,7 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 		{"results", record.Report{Job: job, Author: worker.ID(), Bundles: bundles}, worker, true},
 		{"the same again", record.Report{Job: job, Author: worker.ID(), Bundles: bundles}, worker, true},
 		{"no result", record.Report{Job: job, Author: interrupted.ID(), Lost: time.Second}, interrupted, true},
+		{"a stop that no record has requested", record.Report{Job: job, Author: liar.ID(), Bundles: falseStops}, liar, true},
 		{"a stop without a run", record.Report{Job: job, Author: steward.ID(), Bundles: stops}, steward, true},
 		{"another's name", record.Report{Job: job, Author: enrolled, Bundles: bundles}, worker, false},
 		{"another grid", record.Report{Job: job, Author: stranger.ID(), Bundles: bundles}, stranger, false},
@@ -50,7 +53,7 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if want := map[jobs.AgentID]uint64{worker.ID(): 2, interrupted.ID(): 0, enrolled: 0}; !maps.Equal(counts.units, want) {
+	if want := map[jobs.AgentID]uint64{worker.ID(): 2, interrupted.ID(): 0, enrolled: 0, liar.ID(): 1}; !maps.Equal(counts.units, want) {
 		t.Errorf("counted %v, want %v", counts.units, want)
 	}
 }

@@ -66,3 +66,15 @@ func TestProgressBarEndsEarly(t *testing.T) {
 		}
 	})
 }
+
+func TestProgressGoesBackOnlyForARetry(t *testing.T) {
+	var w waitDisplay
+	for i, step := range []struct {
+		done, shown uint64
+		runs        int
+	}{{5, 5, 1}, {2, 5, 1}, {4, 5, 1}, {9, 9, 1}, {7, 7, 2}} {
+		if got := w.withoutSetback(progressState{done: step.done, total: 10}, step.runs); got.done != step.shown {
+			t.Errorf("step %d shows %d units, expected %d", i, got.done, step.shown)
+		}
+	}
+}
