@@ -180,12 +180,14 @@ type health struct {
 	jobs        []*gridv1.SeededJob
 	jobTables   []admission.JobTable
 	machines    []*gridv1.EnrolledMachine
-	revoked     bool      // the gossip key has been rotated
-	old         int       // agents in the pool that cannot get a rotated key
-	restored    time.Time // when a rollback was last detected
-	rootKey     bool      // is in the state folder
-	upgradeHalt string    // why the rollout has halted
-	sleep       string    // see sleepProblem
+	waiting     []admission.WaitingKey // machines that need approval
+	register    error                  // why those are not known
+	revoked     bool                   // the gossip key has been rotated
+	old         int                    // agents in the pool that cannot get a rotated key
+	restored    time.Time              // when a rollback was last detected
+	rootKey     bool                   // is in the state folder
+	upgradeHalt string                 // why the rollout has halted
+	sleep       string                 // see sleepProblem
 }
 
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
@@ -195,6 +197,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
 	h.jobTables, h.records = c.admit.JobTables()
+	h.waiting, h.register = c.waitingMachines()
 	for _, m := range c.node.Members() {
 		switch {
 		case m.Role != peer.Agent:
@@ -249,8 +252,10 @@ func (h health) onlyAsleep() bool {
 	return h.servers >= enrolledServers && h.reachable+h.offline >= 2
 }
 
-// machineProblems describes the machines that are replaced, absent, faulty or cannot be woken.
-func machineProblems(machines []*gridv1.EnrolledMachine, now time.Time) (out []string) {
+// machineProblems describes the machines that need approval, are replaced, absent or faulty, or cannot be woken.
+func machineProblems(machines []*gridv1.EnrolledMachine, waiting []admission.WaitingKey, now time.Time) []string {
+	out := approvalProblems(waiting, machines)
+	machines = slices.DeleteFunc(slices.Clone(machines), func(m *gridv1.EnrolledMachine) bool { return isWaiting(m, waiting) })
 	type machine = *gridv1.EnrolledMachine
 	where := func(is func(machine) bool) []machine {
 		return slices.DeleteFunc(slices.Clone(machines), func(m machine) bool { return !is(m) })
@@ -289,6 +294,7 @@ func problems(h health) []string {
 	}
 	add(h.disk != nil, "this coordinator cannot write to its state folder: %v", h.disk)
 	add(h.records != nil, "this coordinator cannot count its jobs: %v", h.records)
+	add(h.register != nil, "this coordinator cannot read its register of keys: %v", h.register)
 	add(!h.restored.IsZero() && h.now.Sub(h.restored) < restoreWarning, "on %s this coordinator was found to be restored from a backup or snapshot: "+
 		"earlier tokens are void and groups are suspended; check gridcoordinator keys, gridctl nodes --all and gridctl group list", h.restored.Format(time.DateOnly))
 	add(h.audit != nil, "the audit log cannot be written, so its events wait in memory: %v", h.audit)
@@ -316,7 +322,7 @@ func problems(h health) []string {
 		add(len(m.GetClones()) > 0, "the state folder of agent %.4x is cloned on %s: on each copy, stop the agent, delete the folder and join again",
 			m.GetId(), strings.Join(m.GetClones(), ", "))
 	}
-	for _, text := range machineProblems(h.machines, h.now) {
+	for _, text := range machineProblems(h.machines, h.waiting, h.now) {
 		add(true, "%s", text)
 	}
 	for _, j := range h.jobs {

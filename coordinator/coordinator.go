@@ -121,6 +121,8 @@ type Options struct {
 	Metrics   net.Listener // plain HTTP for Prometheus; nil: none
 	Page      web.Settings // for browsers
 	Log       *slog.Logger
+	// Wall sets the clock in tests: see node.Options.
+	Wall func() time.Time
 }
 
 // Coordinator is a running coordinator. New opens it, Run works until its context ends, Close releases all.
@@ -174,6 +176,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	authority = authority.WithClock(c.o.Wall)
 	if err := restore(c.dir, authority, c.log); err != nil {
 		return err
 	}
@@ -250,6 +253,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterBackupsServer(audited, &backups{coordinator: c})
 	c.book, err = accounts.New(accounts.Options{
 		Path: filepath.Join(c.o.State, accounts.File), Owner: c.node.Store.Owner, Submitters: config.MetricsSubmitters, Log: c.o.Log,
+		ConfirmedTime: c.node.Store.ConfirmedTime,
 	})
 	if err != nil {
 		return err
@@ -289,7 +293,7 @@ func (c *Coordinator) nodeOptions(authority *identity.Authority, config admissio
 		Renew: func(_ context.Context, old *identity.Identity) (*identity.Identity, []byte, error) {
 			return selfIssue(authority, old.Key)
 		},
-		Revoke: authority.Revoke, WakeSubnets: config.WakeSubnets,
+		Wall: c.o.Wall, Revoke: authority.Revoke, WakeSubnets: config.WakeSubnets,
 		ReportWake: func(pc jobs.AgentID, answered bool) error { return c.inventory.RecordWake(pc, answered) },
 	}
 	if c.o.Metrics != nil {

@@ -114,10 +114,14 @@ func (s *lifecycle) RevokeAbsent(ctx context.Context, req *gridv1.RevokeAbsentRe
 	if err != nil {
 		return nil, err
 	}
+	waiting, err := c.waitingMachines()
+	if err != nil {
+		return nil, err
+	}
 	reply := &gridv1.RevokeAbsentReply{}
 	var keys []identity.Caller
 	for _, m := range c.inventory.Machines() {
-		if id := jobs.AgentID(m.GetId()); isAbsentFor(m, req.GetSeconds(), time.Now()) {
+		if id := jobs.AgentID(m.GetId()); isAbsentFor(m, req.GetSeconds(), time.Now()) && !isWaiting(m, waiting) {
 			keys = append(keys, identity.Caller{ID: id, Role: peer.Agent, Owner: m.GetOwner()})
 			reply.Machines = append(reply.Machines, &gridv1.AbsentMachine{
 				Id: id[:], Host: m.GetEntry().GetDetails().GetHost(), AbsentSince: m.GetAbsentSince(), Groups: groupsOf[id],

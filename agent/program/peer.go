@@ -41,6 +41,8 @@ type Peer struct {
 type Certificate struct {
 	Ends   time.Time `json:"ends"`
 	Renews time.Time `json:"renews"` // from then on
+	// Refused is set if the coordinator has refused the renewal. It includes the remedy.
+	Refused string `json:"renewal_refused_why,omitempty"`
 }
 
 // Clock says how a peer's clock compares with others'.
@@ -75,7 +77,7 @@ func PeerOf(r *gridv1.StatusReply) Peer {
 		Running: true, ID: self.ID, Role: self.Role, Class: self.Class, Address: self.Address, Grid: hex.EncodeToString(r.GetRoot()),
 		Started: Moment(r.GetStartedMs()), Build: r.GetBuild(),
 		Reachable: self.Reachable, Unreachable: r.GetUnreachableWhy(), Draining: r.GetDrainingWhy(),
-		Certificate: Certificate{Moment(r.GetCertificateEndsMs()), Moment(r.GetCertificateRenewsMs())},
+		Certificate: Certificate{Ends: Moment(r.GetCertificateEndsMs()), Renews: Moment(r.GetCertificateRenewsMs())},
 		Clock:       Clock{float64(r.GetClock().GetAheadMs()) / 1000, r.GetClock().GetCompared(), r.GetClock().GetOff()},
 		Disk:        Disk{r.GetDisk().GetBlobs(), r.GetDisk().GetBytes(), r.GetDisk().GetQuota()},
 		LiveJobs:    r.GetLiveJobs(),
@@ -206,8 +208,10 @@ func (p Peer) reach() string {
 func (c Certificate) text(now time.Time) string {
 	day := func(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
 	switch {
+	case c.Refused != "":
+		return c.Refused
 	case now.After(c.Ends):
-		return "ended " + day(c.Ends) + "; it renews itself when the coordinator can be reached"
+		return "ended " + day(c.Ends) + "; the coordinator must renew it, which after a long absence needs the operator's approval"
 	case now.After(c.Renews):
 		return "ends " + day(c.Ends) + "; not renewed yet, tried since " + day(c.Renews)
 	}
@@ -263,10 +267,14 @@ func (o StatusOf) Run(cmd *cobra.Command) error {
 	if errors.Is(err, node.ErrNotRunning) {
 		return o.stopped(cmd.OutOrStdout())
 	}
+	refusal := node.CheckRenewal(o.State)
 	if err != nil {
-		return err
+		return errors.Join(refusal, err) // A peer does not answer without a valid certificate.
 	}
 	value, sheet := o.Show(reply, o.Format == FormatWide)
+	if refusal != nil {
+		sheet.Line("renewal", "%s", refusal)
+	}
 	for _, path := range node.DamagedFiles(o.State) {
 		sheet.Line("recovered", "a damaged file was set aside as %s: check the disk, then delete the file", path)
 	}
@@ -281,7 +289,10 @@ func (o StatusOf) stopped(to io.Writer) error {
 	c := id.Caller()
 	p := Peer{
 		ID: c.ID.String(), Role: c.Role.String(), Class: c.Class.String(), Grid: jobs.DigestOf(id.Root).String(),
-		Certificate: Certificate{c.NotAfter, id.RenewAt()},
+		Certificate: Certificate{Ends: c.NotAfter, Renews: id.RenewAt()},
+	}
+	if refusal := node.CheckRenewal(o.State); refusal != nil {
+		p.Certificate.Refused = refusal.Error()
 	}
 	s := &Sheet{}
 	p.Head(s, time.Now())

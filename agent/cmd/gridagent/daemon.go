@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/internal/power"
 	"idlegrid/agent/internal/updater"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program/exporter"
 	"idlegrid/agent/service"
@@ -165,6 +166,9 @@ func (d *daemon) once(ctx context.Context) error {
 			}
 			if ctx.Err() != nil || jobs.KindOf(err) != jobs.Unavailable {
 				return d.unlessEnded(ctx, err)
+			}
+			if errors.Is(err, identity.ErrClock) { // The coordinator answers, and the clock may be corrected at any moment.
+				wait = retry.First
 			}
 			d.log.Warn("cannot restart yet", "err", err, "again_in", wait)
 			select {

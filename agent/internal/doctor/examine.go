@@ -58,14 +58,28 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	address, contactErr := contact(ctx, jobs.DigestOf(id.Root), grid.Coordinators)
 	reply := askAgent(ctx, o)
 	now := time.Now()
-	clockFinding := checkClock(cmp.Or(id.CheckClock(now), contactErr), reply.GetClock())
+	dateErr := contactErr
+	early := id.CheckClock(now)
+	if contactErr != nil { // Otherwise the coordinator agrees with this clock, and the certificate was made under a wrong one.
+		dateErr = cmp.Or(early, contactErr)
+	}
+	clockFinding := checkClock(dateErr, reply.GetClock())
 	free, _, diskErr := o.Free()
 	if text := reply.GetDiskError(); text != "" {
 		diskErr = errors.New(text)
 	}
+	certificateFinding := checkCertificate(now, id.RenewAt(), id.Caller().NotAfter)
+	if early != nil {
+		certificateFinding = certificate.finding(Fault, "not valid before "+id.Caller().NotBefore.Local().Format(time.DateTime)+
+			": this PC's clock is behind, or the coordinator's was ahead",
+			"check this PC's date, and let the agent run and ask for a new certificate; if it gets none, upgrade the coordinator")
+	}
+	if refusal := node.CheckRenewal(o.State); refusal != nil {
+		certificateFinding = certificate.finding(Fault, refusal.Error(), "ask the grid's operator; the agent keeps asking for the renewal")
+	}
 	findings := append([]*Finding{
 		clockFinding,
-		checkCertificate(now, id.RenewAt(), id.Caller().NotAfter),
+		certificateFinding,
 		checkDNS(ctx, grid.Coordinators, net.DefaultResolver.LookupHost),
 		checkCoordinator(address, contactErr),
 		checkDisk(free, diskErr),
@@ -185,7 +199,7 @@ func checkClock(certificateErr error, peers *gridv1.ClockStatus) *Finding {
 }
 
 func checkCertificate(now, renews, expires time.Time) *Finding {
-	const remedy = "check this PC's date; the agent renews its certificate when it runs and reaches the coordinator, unless it was revoked"
+	const remedy = "check this PC's date, and let the agent run and reach the coordinator; after a long absence, the operator must approve the renewal"
 	date := expires.Local().Format(time.DateTime)
 	switch {
 	case now.After(expires):

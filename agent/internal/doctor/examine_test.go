@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,34 @@ func TestWrongDateIsAClockFault(t *testing.T) {
 		}
 		if err != nil || !slices.Equal(faults, want) {
 			t.Errorf("the grid is %d days ahead: got %v, %v; want faults of %v", days, findings, err, want)
+		}
+	}
+}
+
+func TestCertificateFaultsNameTheirCause(t *testing.T) {
+	grid := identitytest.NewGrid(t)
+	server := grid.Role(peer.Coordinator, "")
+	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener := rpc.Listen(tcp, rpc.ListenOptions{
+		Identity: func() *identity.Identity { return server }, Accept: identity.Accept{Anonymous: true, Expired: true}, Log: slog.New(slog.DiscardHandler),
+	})
+	defer listener.Close()
+	pc := identitytest.Postdate(t, grid.Authority, grid.Agent(), 55*24*time.Hour)
+	for refusal, want := range map[string]string{"": "not valid before", "run `gridcoordinator approve`": "gridcoordinator approve"} {
+		state := identitytest.Folder(t)
+		known := node.Grid{Coordinators: []string{tcp.Addr().String()}, RenewalRefused: refusal}
+		if err := errors.Join(pc.Save(state), node.SaveGrid(state, known)); err != nil {
+			t.Fatal(err)
+		}
+		findings, err := Examine(t.Context(), Options{
+			State: state.Name(), Listen: "127.0.0.1:0", Free: func() (int64, int64, error) { return lowDisk, 0, nil },
+		})
+		i := slices.IndexFunc(findings, func(f *Finding) bool { return f.GetResult() == Fault })
+		if err != nil || i < 0 || check(findings[i].GetCheck()) != certificate || !strings.Contains(findings[i].GetDetail(), want) {
+			t.Errorf("got %v, %v; want a fault of the certificate with %q", findings, err, want)
 		}
 	}
 }

@@ -9,12 +9,8 @@ import (
 	"idlegrid/jobs"
 )
 
-const (
-	// maintainEvery is the period of each of the Janitor's duties.
-	maintainEvery = time.Minute
-	// clockTrustedAfter is how long after its start a peer has compared its clock with those of others.
-	clockTrustedAfter = 10 * time.Minute
-)
+// maintainEvery is the period of each of the Janitor's duties.
+const maintainEvery = time.Minute
 
 // LocalStore is the part of the local blob store that only the Janitor uses. *blobs.Dir implements it.
 type LocalStore interface {
@@ -34,9 +30,9 @@ type JanitorOptions struct {
 	Replicator
 	Store         LocalStore
 	IsCoordinator bool
-	Busy          func() []jobs.JobID // see Situation
-	DiskError     func() error        // why the state folder cannot be written
-	ClockIsWrong  func() bool
+	Busy          func() []jobs.JobID           // see Situation
+	DiskError     func() error                  // why the state folder cannot be written
+	ConfirmedTime func(now time.Time) time.Time // see records.Store.ConfirmedTime
 	// Free returns how many more bytes of the disk blobs may take, and how many this peer's own results and checkpoints may.
 	Free func() (free, own int64, err error)
 }
@@ -45,14 +41,13 @@ type JanitorOptions struct {
 // replicas and abandoned checkpoints, and evicts blobs when space runs out.
 type Janitor struct {
 	JanitorOptions
-	started time.Time
 	eviction
 	scrubbing
 }
 
 // NewJanitor returns a Janitor. It can evict at once; its periodic duties start with Run.
 func NewJanitor(o JanitorOptions) *Janitor {
-	return &Janitor{JanitorOptions: o, started: time.Now(), eviction: eviction{turn: make(chan struct{}, 1)}}
+	return &Janitor{JanitorOptions: o, eviction: eviction{turn: make(chan struct{}, 1)}}
 }
 
 // Run performs the periodic duties until ctx ends. A signal on released means that more blobs may have become evictable.
@@ -97,6 +92,5 @@ func (j *Janitor) measureDisk() {
 func (j *Janitor) situation() Situation {
 	return Situation{
 		Self: j.Self, Members: j.Members(), IsCoordinator: j.IsCoordinator, Busy: j.Busy(), Unpinned: j.Store.Unpinned,
-		ClockTrusted: !j.ClockIsWrong() && time.Since(j.started) >= clockTrustedAfter,
 	}
 }

@@ -16,6 +16,7 @@ type JobStates interface {
 	Runnable(id jobs.JobID) error
 	Over(id jobs.JobID) (cancelled, sealed bool)
 	Expired(id jobs.JobID) bool
+	MayReturn(id jobs.JobID) bool // see records.Store.MayReturn
 	Fetched(id jobs.JobID, pack jobs.Digest) bool
 }
 
@@ -36,7 +37,7 @@ func (n Need) Any() bool { return n.Replicas > 0 }
 // Need returns what the claim's job requires of a blob.
 func (p Policy) Need(c blobs.Claim, d jobs.Digest) Need {
 	switch {
-	case c.Kind == blobs.Unpacked || p.Jobs.Runnable(c.Job) != nil || p.Jobs.Fetched(c.Job, d):
+	case c.Kind == blobs.Unpacked || p.Jobs.Runnable(c.Job) != nil && !p.Jobs.MayReturn(c.Job) || p.Jobs.Fetched(c.Job, d):
 		return Need{}
 	case c.Kind == blobs.Checkpoint:
 		return Need{Replicas: peer.CheckpointCopies}
@@ -65,7 +66,6 @@ type Situation struct {
 	Self          jobs.AgentID
 	Members       []peer.Member
 	IsCoordinator bool
-	ClockTrusted  bool                               // a job that looks expired really is
 	Busy          []jobs.JobID                       // jobs with running or queued units on this peer
 	Unpinned      func(jobs.JobID, jobs.Digest) bool // all units that used the blob as their own input have ended
 }
@@ -90,7 +90,7 @@ func (p Policy) EvictionOrder(entries []blobs.Entry, s Situation) []blobs.Entry 
 		Unpinned: s.Unpinned,
 		Stays:    func(_ blobs.Claim, d jobs.Digest) bool { return s.isAssigned(d) },
 		Queued:   func(job jobs.JobID) bool { return p.Jobs.Runnable(job) == nil },
-		Expired:  func(job jobs.JobID) bool { return s.ClockTrusted && p.Jobs.Expired(job) },
+		Expired:  func(job jobs.JobID) bool { return p.Jobs.Expired(job) && !p.Jobs.MayReturn(job) },
 		Over:     p.isOver,
 		Released: p.Released,
 	})

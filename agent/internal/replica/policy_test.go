@@ -14,7 +14,7 @@ func TestNeed(t *testing.T) {
 	for kind, whileLive := range map[blobs.Kind]Need{
 		blobs.Input: replica, blobs.Pack: replica, blobs.Own: local, blobs.Cached: local, blobs.Checkpoint: {Replicas: 2}, blobs.Unpacked: {},
 	} {
-		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
+		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, doubtfulJob: whileLive, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
 			if got := policy.Need(blobs.Claim{Job: job, Kind: kind}, jobs.Digest{1}); got != want {
 				t.Errorf("kind %d of job %d: %+v, expected %+v", kind, job[0], got, want)
 			}
@@ -42,8 +42,8 @@ func TestWhichCopiesMayBeDeleted(t *testing.T) {
 		"own pack":                {liveJob, blobs.Own, Situation{Self: other}, false, false},
 		"own pack, downloaded":    {fetchedJob, blobs.Own, Situation{Self: assigned}, true, false},
 		"pack of a sealed job":    {sealedJob, blobs.Pack, Situation{Self: assigned}, true, false},
-		"expired, clock trusted":  {expiredJob, blobs.Input, Situation{Self: assigned, ClockTrusted: true}, true, false},
-		"expired, clock doubtful": {expiredJob, blobs.Input, Situation{Self: assigned}, false, false},
+		"expired, clock trusted":  {expiredJob, blobs.Input, Situation{Self: assigned}, true, false},
+		"expired, clock doubtful": {doubtfulJob, blobs.Input, Situation{Self: assigned}, false, false},
 		"coordinator, live":       {liveJob, blobs.Input, Situation{IsCoordinator: true}, false, false},
 		"coordinator, cancelled":  {cancelledJob, blobs.Input, Situation{IsCoordinator: true}, true, false},
 	} {

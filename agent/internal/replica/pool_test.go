@@ -24,12 +24,14 @@ var (
 	sealedJob    = jobs.JobID{4}
 	expiredJob   = jobs.JobID{5}
 	fetchedJob   = jobs.JobID{6} // live, and the submitter has all its blobs
+	doubtfulJob  = jobs.JobID{7} // expired by a clock that may be wrong
 )
 
 type fakeJobs struct{}
 
 func (fakeJobs) Over(id jobs.JobID) (bool, bool)           { return id == cancelledJob, id == sealedJob }
-func (fakeJobs) Expired(id jobs.JobID) bool                { return id == expiredJob }
+func (fakeJobs) Expired(id jobs.JobID) bool                { return id == expiredJob || id == doubtfulJob }
+func (fakeJobs) MayReturn(id jobs.JobID) bool              { return id == doubtfulJob }
 func (fakeJobs) Fetched(id jobs.JobID, _ jobs.Digest) bool { return id == fetchedJob }
 
 func (fakeJobs) Runnable(id jobs.JobID) error {
@@ -103,7 +105,7 @@ func (a *fakeAgent) replicator() Replicator {
 func (a *fakeAgent) janitor() *Janitor {
 	return NewJanitor(JanitorOptions{
 		Replicator: a.replicator(), Store: a, Busy: func() []jobs.JobID { return a.busy },
-		DiskError: func() error { return nil }, ClockIsWrong: func() bool { return false },
+		DiskError: func() error { return nil }, ConfirmedTime: func(now time.Time) time.Time { return now },
 	})
 }
 

@@ -108,7 +108,7 @@ func deleteAllThatMayGo(ctx context.Context, p *fakePool, random *rand.Rand) {
 		a, delay := p.agents[m.ID], time.Duration(random.IntN(4000))*time.Microsecond
 		j := a.janitor()
 		work.Go(func() {
-			time.Sleep(clockTrustedAfter + delay)
+			time.Sleep(delay)
 			for _, kept := range a.List() {
 				e, _ := a.Entry(kept.Blob.Digest)
 				j.dropSurplus(ctx, e)

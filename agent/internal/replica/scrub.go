@@ -34,9 +34,12 @@ type scrubbing struct {
 
 func (j *Janitor) scrub(ctx context.Context) {
 	j.verifyOldest(ctx)
-	if now := time.Now(); now.Sub(j.lastAbandonedCheck) >= abandonedEvery && !j.ClockIsWrong() {
+	if now := time.Now(); now.Sub(j.lastAbandonedCheck) >= abandonedEvery {
 		j.lastAbandonedCheck = now
-		if err := j.Store.Drop(blobs.Abandoned(j.Local.Entries(), now)); err != nil {
+		// The confirmed time guards against a clock that is ahead. The monotonic reading in now guards against one that was behind.
+		entries := j.Local.Entries()
+		old, confirmed := blobs.Abandoned(entries, now), blobs.Abandoned(entries, j.ConfirmedTime(now))
+		if err := j.Store.Drop(func(d jobs.Digest, c blobs.Claim) bool { return old(d, c) && confirmed(d, c) }); err != nil {
 			j.Log.Warn("cannot delete obsolete checkpoints", "err", err)
 		}
 	}

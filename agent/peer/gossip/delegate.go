@@ -73,7 +73,7 @@ func (d *delegate) admit(n *memberlist.Node) error {
 		}
 		return err
 	}
-	if expired(c.Voucher.NotAfter, time.Now()) {
+	if expired(c.Voucher.NotAfter, d.g.opts.now()) {
 		return jobs.Errorf(jobs.Expired, "voucher ended at %s", c.Voucher.NotAfter)
 	}
 	id, boot, err := parseName(n.Name)

@@ -51,12 +51,22 @@ type Options struct {
 	// is. After its answers changed, call Expel.
 	Revoked func(jobs.AgentID) error
 
+	// Clock is the time by which vouchers expire. Nil: time.Now.
+	Clock func() time.Time
+
 	// OnChange is called some time after Members changed; several changes may share a call. OnWake is
 	// called for each wake-up that arrived, unless they come faster than it returns. Both are called by
 	// one goroutine, one at a time, may be nil, and must not call Close.
 	OnChange func()
 	OnWake   func(Wake)
 	Log      *slog.Logger
+}
+
+func (o *Options) now() time.Time {
+	if o.Clock == nil {
+		return time.Now()
+	}
+	return o.Clock()
 }
 
 // Validate reports everything that is wrong with the options.
@@ -175,7 +185,7 @@ func newGossip(o Options) (*Gossip, error) {
 	}
 	g.meta = meta
 	v := g.state.Voucher
-	if expired(v.NotAfter, time.Now()) {
+	if expired(v.NotAfter, o.now()) {
 		return nil, jobs.Errorf(jobs.Expired, "this machine's voucher ended at %s", v.NotAfter)
 	}
 	if err := o.VerifyVoucher(o.Key.Public().(ed25519.PublicKey), v.Role, v.Class, v.NotAfter, v.Signature); err != nil {
@@ -216,7 +226,7 @@ func (g *Gossip) callBack() {
 func (g *Gossip) ID() jobs.AgentID { return g.id }
 
 // Members returns the live members, this peer among them, ordered by ID. The slice is the caller's.
-func (g *Gossip) Members() []peer.Member { return g.roster.members(time.Now()) }
+func (g *Gossip) Members() []peer.Member { return g.roster.members(g.opts.now()) }
 
 // Boots returns the boot counter of each member. It changes when the member restarts.
 func (g *Gossip) Boots() map[jobs.AgentID]uint64 { return g.roster.boots() }

@@ -53,6 +53,7 @@ type roster struct {
 	paces map[jobs.AgentID]pace
 	shown []peer.Member // ordered by ID; nil: to be made again
 	until time.Time     // when the first voucher among the shown ends
+	since time.Time     // when the last voucher among the others ended; they return if the clock is set back
 }
 
 func newRoster() *roster {
@@ -169,7 +170,7 @@ func (r *roster) size() int {
 func (r *roster) members(now time.Time) []peer.Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.shown == nil || expired(r.until, now) {
+	if r.shown == nil || expired(r.until, now) || !expired(r.since, now) {
 		r.show(now)
 	}
 	return slices.Clone(r.shown)
@@ -177,10 +178,13 @@ func (r *roster) members(now time.Time) []peer.Member {
 
 func (r *roster) show(now time.Time) {
 	r.shown = make([]peer.Member, 0, len(r.seats))
-	r.until = now.Add(24 * time.Hour)
+	r.since, r.until = time.Time{}, now.Add(24*time.Hour)
 	for _, seats := range r.seats {
 		s := seats[len(seats)-1]
 		if expired(s.expires, now) {
+			if s.expires.After(r.since) {
+				r.since = s.expires
+			}
 			continue
 		}
 		r.shown = append(r.shown, s.member)

@@ -37,7 +37,8 @@ type Authority struct {
 	cert    *x509.Certificate // of issuing
 	key     ed25519.PrivateKey
 
-	organisation []string // for the subject of issued certificates
+	organisation []string         // for the subject of issued certificates
+	now          func() time.Time // nil: time.Now
 }
 
 // Create makes a new grid's root and issuing certificates in a folder that has none. The root's key lies in
@@ -215,7 +216,7 @@ func (a *Authority) Issue(request []byte, g Grant, ttl time.Duration) ([][]byte,
 }
 
 func (a *Authority) leafTemplate(g Grant, id jobs.KeyID, ttl time.Duration) (*x509.Certificate, error) {
-	now := time.Now()
+	now := a.Now()
 	until := now.Add(ttl)
 	if a.cert.NotAfter.Before(until) {
 		until = a.cert.NotAfter

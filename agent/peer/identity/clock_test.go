@@ -47,3 +47,31 @@ func TestWrongDate(t *testing.T) {
 		})
 	}
 }
+
+func TestACertificateFromTheFuture(t *testing.T) {
+	grid := identitytest.NewGrid(t)
+	current := grid.Agent()
+	early := identitytest.Postdate(t, grid.Authority, current, 55*24*time.Hour)
+	if now := time.Now(); current.RenewalDue(now) || !early.RenewalDue(now) || early.Caller().ValidAt(now) {
+		t.Errorf("renewal is due: %t, and for the early certificate: %t", current.RenewalDue(now), early.RenewalDue(now))
+	}
+	var state tls.ConnectionState
+	for _, der := range early.Chain {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			t.Fatal(err)
+		}
+		state.PeerCertificates = append(state.PeerCertificates, cert)
+	}
+	if _, err := (identity.Accept{}).Caller(state, grid.Root()); err == nil {
+		t.Error("an agent accepts it")
+	}
+	coordinator := identity.Accept{Expired: true}
+	if who, err := coordinator.Caller(state, grid.Root()); err != nil || !who.Expired {
+		t.Errorf("the coordinator sees %+v, %v", who, err)
+	}
+	coordinator.Revoked = func(jobs.KeyID) error { return errors.New("revoked") }
+	if _, err := coordinator.Caller(state, grid.Root()); err == nil {
+		t.Error("the coordinator accepts it although it is revoked")
+	}
+}

@@ -45,9 +45,18 @@ type Caller struct {
 	Class    peer.Class
 	Owner    string
 	NotAfter time.Time // when its certificate, or one above it, ends
-	Expired  bool      // it had ended when it was looked at; such a caller may only renew or resign
+	// NotBefore is when its certificate and all above it have begun.
+	NotBefore time.Time
+	// Expired means that the certificate had ended, or had not begun, when it was checked. Such a caller may only renew it, or
+	// resign if it has ended.
+	Expired bool
 	// IssuerEnds is when the issuing certificate ends. After that, the chain proves only that the caller has the key.
 	IssuerEnds time.Time
+}
+
+// ValidAt reports whether the caller's certificate has begun and not ended.
+func (c Caller) ValidAt(now time.Time) bool {
+	return !now.Before(c.NotBefore) && !now.After(c.NotAfter)
 }
 
 // Identity is a key with the certificates that say whose it is. New and Load make it; it never changes.
@@ -59,7 +68,6 @@ type Identity struct {
 	caller Caller
 	issuer ed25519.PublicKey
 	renew  time.Time
-	begins time.Time
 }
 
 // New checks that the chain leads to the root and is for the key. It does not look at dates: a machine that
@@ -77,7 +85,7 @@ func New(key ed25519.PrivateKey, chain [][]byte, root []byte) (*Identity, error)
 	life := v.until.Sub(v.begins) - backdate
 	return &Identity{
 		Key: key, Chain: chain, Root: root,
-		caller: v.caller, issuer: v.issuer, begins: v.from, renew: v.until.Add(-life / 2),
+		caller: v.caller, issuer: v.issuer, renew: v.until.Add(-life / 2),
 	}, nil
 }
 
@@ -92,6 +100,11 @@ func (id *Identity) Issuer() ed25519.PublicKey { return id.issuer }
 
 // RenewAt returns when half of the certificate's life is over.
 func (id *Identity) RenewAt() time.Time { return id.renew }
+
+// RenewalDue reports whether half of the certificate's life is over, or it has not begun.
+func (id *Identity) RenewalDue(now time.Time) bool {
+	return !now.Before(id.renew) || now.Before(id.caller.NotBefore)
+}
 
 // GossipKey derives a grid's gossip key from its coordinator's own key, so that a backup of the keys has it too.
 // It is that key and not the issuing one because Reissue replaces the latter.

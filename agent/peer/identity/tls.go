@@ -14,9 +14,11 @@ import (
 // The first two are for the coordinator, and its handlers let them do no more than enrol and renew.
 type Accept struct {
 	Anonymous bool // callers without a certificate
-	Expired   bool // callers whose certificate has ended; their Caller.Expired is set
+	Expired   bool // callers whose certificate has ended or has not begun; their Caller.Expired is set
 	// Revoked returns the error for whoever has a key that was revoked, and nil for others. Nil: none was.
 	Revoked func(jobs.KeyID) error
+	// Clock is the time by which certificates are checked. Nil: time.Now.
+	Clock func() time.Time
 }
 
 // ServerTLS returns settings for a server: TLS 1.3, and a client certificate by the rules of VerifyChain. The
@@ -69,8 +71,8 @@ func (a Accept) Caller(state tls.ConnectionState, root []byte) (Caller, error) {
 	if err != nil {
 		return Caller{}, err
 	}
-	err = v.at(time.Now())
-	if a.Expired && jobs.KindOf(err) == jobs.Expired {
+	err = v.at(a.Time())
+	if a.Expired && err != nil {
 		v.caller.Expired = true
 		return v.caller, nil
 	}
@@ -90,8 +92,13 @@ func chainOf(state tls.ConnectionState) [][]byte {
 // id is nil), and a server that is an agent or the coordinator and, unless expect is zero, has that key ID.
 // The caller sets NextProtos.
 func ClientTLS(id *Identity, root []byte, expect jobs.KeyID) *tls.Config {
+	return ClientTLSWithClock(id, root, expect, nil)
+}
+
+// ClientTLSWithClock is ClientTLS with the clock by which the server's certificate is checked. Nil means time.Now.
+func ClientTLSWithClock(id *Identity, root []byte, expect jobs.KeyID, clock func() time.Time) *tls.Config {
 	conf := clientTLS(func(state tls.ConnectionState) error {
-		server, err := serverOf(state, root)
+		server, err := serverOf(state, root, clock)
 		if err == nil && !expect.IsZero() && server.ID != expect {
 			return jobs.Errorf(jobs.Denied, "the peer there is %s, expected %s", server.ID.Short(), expect.Short())
 		}
@@ -111,7 +118,7 @@ func NewcomerTLS(pin jobs.Digest) *tls.Config {
 		if err != nil {
 			return err
 		}
-		server, err := serverOf(state, root)
+		server, err := serverOf(state, root, nil)
 		if err == nil && server.Role != peer.Coordinator {
 			return jobs.Errorf(jobs.Denied, "the peer there is an agent, expected the coordinator")
 		}
@@ -126,13 +133,13 @@ func clientTLS(verify func(tls.ConnectionState) error) *tls.Config {
 }
 
 // serverOf returns who the server is: an agent or the coordinator, with a valid certificate.
-func serverOf(state tls.ConnectionState, root []byte) (Caller, error) {
-	server, err := Accept{}.Caller(state, root)
+func serverOf(state tls.ConnectionState, root []byte, clock func() time.Time) (Caller, error) {
+	server, err := Accept{Clock: clock}.Caller(state, root)
 	// With an error, the server is known only if its dates are the problem. A running coordinator renews its own certificate,
-	// and a clock that is right never sees a certificate from the future.
+	// and a certificate from the future means that this clock is wrong, or that the coordinator's was.
 	if err != nil && (server.Role == peer.Coordinator || server.Role == peer.Agent && jobs.KindOf(err) != jobs.Expired) {
 		if v, invalid := verify(chainOf(state), root); invalid == nil {
-			return server, clockError(time.Now(), v.from, v.until, "the "+server.Role.String()+"'s certificate")
+			return server, clockError(readClock(clock), v.from, v.until, "the "+server.Role.String()+"'s certificate")
 		}
 	}
 	if err == nil && server.Role != peer.Agent && server.Role != peer.Coordinator {

@@ -55,7 +55,7 @@ func (v verified) at(now time.Time) error {
 	if now.After(v.until) {
 		return jobs.WithHint(jobs.Errorf(jobs.Expired, "the certificate of %s ended at %s",
 			v.caller.ID.Short(), v.until.UTC().Format(time.RFC3339)),
-			"it renews itself as soon as the coordinator can be reached; if it does not, compare the clocks")
+			"its holder asks the coordinator to renew it; if that fails, compare the clocks and check `gridcoordinator status`")
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func verifyAnew(chain [][]byte, root []byte) (verified, error) {
 	}
 	v.issuer, _ = path[1].PublicKey.(ed25519.PublicKey)
 	v.caller, err = callerOf(certs[0], root)
-	v.caller.NotAfter, v.caller.IssuerEnds = v.until, path[1].NotAfter
+	v.caller.NotBefore, v.caller.NotAfter, v.caller.IssuerEnds = v.from, v.until, path[1].NotAfter
 	// The keys of parsed certificates are parts of the bytes that the caller may use for something else.
 	v.issuer, v.caller.Key = slices.Clone(v.issuer), slices.Clone(v.caller.Key)
 	return v, err

@@ -21,6 +21,9 @@ const (
 	clockOff = 5 * time.Minute
 	// clockTrip bounds the round trip of a comparison: the error is at most half of it.
 	clockTrip = 20 * time.Second
+	// stepEvery is how often a peer checks whether its clock was set, and minStep the smallest change that counts.
+	stepEvery = 5 * time.Second
+	minStep   = time.Minute
 )
 
 // Clock is how this machine's clock compares with those of the peers asked last.
@@ -60,6 +63,13 @@ func (c *clocks) add(from jobs.KeyID, sent, shown, received time.Time) (now Cloc
 	return now, now.Off != before.Off
 }
 
+// reset forgets all comparisons.
+func (c *clocks) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.samples = nil
+}
+
 // look returns the present judgement.
 func (c *clocks) look() Clock {
 	c.mu.Lock()
@@ -92,7 +102,36 @@ func (n *Node) compared(with jobs.KeyID, sent, shown, received time.Time) {
 			"ahead", clock.Ahead, "peers", clock.Compared)
 	case changed:
 		n.log.Info("this machine's clock is right again", "ahead", clock.Ahead, "peers", clock.Compared)
+		notify(n.sweepNow)
 	}
+}
+
+// watchClock notices when the clock is set, by comparing it with the monotonic clock. Earlier comparisons with peers are then
+// void, the certificate may need renewal, and jobs that looked expired may be live again. A sleep can look like a step forward.
+func (n *Node) watchClock(ctx context.Context) {
+	wall, monotonic := n.o.Wall().Round(0), time.Now()
+	every(ctx, func() time.Duration {
+		expected := wall.Add(time.Since(monotonic))
+		wall, monotonic = n.o.Wall().Round(0), time.Now()
+		if step := wall.Sub(expected); step.Abs() >= minStep {
+			n.log.Info("this machine's clock has jumped", "by", step.Round(time.Second))
+			wasOff := n.Clock().Off
+			n.clocks.reset()
+			n.recontact()
+			notify(n.renewNow)
+			if step < 0 || wasOff {
+				notify(n.sweepNow)
+			}
+		}
+		return stepEvery
+	})
+}
+
+// recontact ends the pauses of a peer that a wrong date may have cut off: it rejoins, syncs, and asks to be dialed back.
+func (n *Node) recontact() {
+	n.Woke()
+	n.reachAnew.Store(true)
+	notify(n.reachNow)
 }
 
 // Clock returns how this machine's clock compares with those of peers.

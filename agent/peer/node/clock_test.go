@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,5 +120,29 @@ func TestAWrongClockDeletesNothing(t *testing.T) {
 		}
 		ahead(0)
 		p.within(2*sweepEvery, "the job goes with the right clock", func() bool { return len(n.Store.IDs(records.Scope{})) == 0 })
+	})
+}
+
+func TestACorrectedClockRestoresTheCertificateAndTheJobs(t *testing.T) {
+	inPool(t, func(p *pool) {
+		var ahead atomic.Int64
+		p.wall = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		p.authority.Authority = p.authority.WithClock(p.wall)
+		n, stop := p.serve(1, p.folder())
+		defer stop()
+		job := p.jobWithPack(n)
+		isValid := func() bool { return n.Identity().Caller().ValidAt(p.wall()) && len(n.Members()) == 1 }
+
+		ahead.Store(int64(55 * 24 * time.Hour))
+		p.within(2*stepEvery, "the certificate follows the wrong clock", isValid)
+		p.within(2*sweepEvery, "the job expires", func() bool { return n.Store.Expired(job) })
+		for i := range clockJudges {
+			n.compared(jobs.KeyID{byte(i)}, p.wall(), time.Now(), p.wall())
+		}
+		ahead.Store(0)
+		p.within(2*stepEvery, "the certificate and the job are back", func() bool { return isValid() && n.Store.IsRunnable(job) })
+		if clock := n.Clock(); clock.Off {
+			t.Errorf("comparisons of the wrong clock still count: %+v", clock)
+		}
 	})
 }

@@ -41,6 +41,8 @@ type Grid struct {
 	Drained bool `json:"drained,omitempty"`
 	// Stamp is the latest one that an agent got from the coordinator; see gridv1.WitnessRequest.
 	Stamp []byte `json:"stamp,omitempty"`
+	// RenewalRefused is the coordinator's reason if it has refused the last renewal of the certificate.
+	RenewalRefused string `json:"renewal_refused,omitempty"`
 }
 
 // Addresses say where a running peer listens.

@@ -37,7 +37,7 @@ const (
 	// lookEvery is how often a peer that sees nobody looks for others: the first dial back makes it count.
 	lookEvery  = 200 * time.Millisecond
 	reachAgain = 10 * time.Minute
-	sweepEvery = 10 * time.Minute
+	sweepEvery = records.SweepEvery
 	// callTimeout bounds the small calls below.
 	callTimeout = 10 * time.Second
 	// maxLearning bounds the unknown jobs that are fetched at once.
@@ -45,7 +45,10 @@ const (
 )
 
 // every calls f at once and then as often as it says, until ctx ends.
-func every(ctx context.Context, f func() time.Duration) {
+func every(ctx context.Context, f func() time.Duration) { everyOrWhen(ctx, nil, f) }
+
+// everyOrWhen is every, but a signal on wake ends the wait early.
+func everyOrWhen(ctx context.Context, wake <-chan struct{}, f func() time.Duration) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -53,11 +56,12 @@ func every(ctx context.Context, f func() time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
-			if ctx.Err() != nil {
-				return
-			}
-			timer.Reset(f())
+		case <-wake:
 		}
+		if ctx.Err() != nil {
+			return
+		}
+		timer.Reset(f())
 	}
 }
 
@@ -76,7 +80,10 @@ func (n *Node) keepReachable(ctx context.Context) {
 	alone := begun
 	failures, unlisted := 0, 0 // in a row
 	greeted := false
-	every(ctx, func() time.Duration {
+	everyOrWhen(ctx, n.reachNow, func() time.Duration {
+		if n.reachAnew.Swap(false) {
+			failures = 0
+		}
 		others := n.others()
 		if len(others) == 0 {
 			if time.Since(alone) < settleTime || !n.searched.Load() {
@@ -178,7 +185,7 @@ func (n *Node) update(change func(*gossip.State)) {
 // machine's clock is off nothing is forgotten.
 func (n *Node) keepSwept(ctx context.Context) {
 	var late []jobs.JobID
-	every(ctx, func() time.Duration {
+	everyOrWhen(ctx, n.sweepNow, func() time.Duration {
 		n.see()
 		if n.Clock().Off {
 			return sweepEvery

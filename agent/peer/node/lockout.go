@@ -72,8 +72,8 @@ func coordinatorRefuses(ctx context.Context, d *rpc.Dialer, addresses []string) 
 	for _, address := range addresses {
 		probes.Go(func() {
 			server, err := d.Probe(ctx, address)
-			if isRefusal := errors.Is(err, rpc.ErrRefused); server.Role == peer.Coordinator && (err == nil || isRefusal) {
-				refused.CompareAndSwap(false, isRefusal)
+			if denied := errors.Is(err, rpc.ErrRefused); server.Role == peer.Coordinator && (err == nil || denied) {
+				refused.CompareAndSwap(false, denied)
 				cancel()
 			}
 		})

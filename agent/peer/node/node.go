@@ -88,7 +88,7 @@ type Options struct {
 	BeforeWrite func() error  // its error is that of a write to the state folder, for tests; nil: none
 	// Revoke signs a list of revoked keys; nil: the coordinator does.
 	Revoke func([]identity.Revocation) (identity.Revocations, error)
-	// Wall is the machine's clock as far as it decides what has expired, for tests in which one of them is wrong;
+	// Wall is the machine's clock as far as it decides which jobs and certificates are valid, for tests in which it is wrong;
 	// nil: time.Now.
 	Wall func() time.Time
 	// Renew makes a new certificate; nil: ask the coordinator.
@@ -118,6 +118,9 @@ type Node struct {
 	wakes    chan gossip.Wake
 	moved    chan struct{}   // the pool changed
 	woke     chan struct{}   // this machine has slept
+	reachNow chan struct{}   // see recontact
+	renewNow chan struct{}   // the clock was set
+	sweepNow chan struct{}   // the clock was set back, or agrees with the peers again
 	recheck  chan struct{}   // reports have arrived or the pool has changed, so blobs may lack copies
 	freeable chan struct{}   // a statement has arrived, so more blobs may be evictable
 	damaged  <-chan struct{} // closed when the records turn out to be damaged
@@ -131,6 +134,7 @@ type Node struct {
 	unreachable atomic.Pointer[string]
 	// knownUnreachable is the last verdict of keepReachable. It is false before the first one.
 	knownUnreachable atomic.Bool
+	reachAnew        atomic.Bool // earlier failures to be dialed back do not count; see recontact
 	outcast          atomic.Bool // others permanently count the current boot counter as dead
 	gossipFailed     atomic.Bool // gossip could not be restarted, so the node must be reopened
 	caughtUp         atomic.Bool // since the start or the last sleep, see Behind
@@ -181,6 +185,7 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), serving: make(chan struct{}, 1),
 		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1), doubts: make(chan struct{}, 1), synced: make(chan peer.Member, 1),
+		reachNow: make(chan struct{}, 1), renewNow: make(chan struct{}, 1), sweepNow: make(chan struct{}, 1),
 		night: night{transitions: make(chan transition), staleNotices: make(chan struct{}, 1)},
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
@@ -208,7 +213,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.revoked.list.Store(&revoked)
-	n.o.Accept.Revoked = n.checkRevoked
+	n.o.Accept.Revoked, n.o.Accept.Clock = n.checkRevoked, n.o.Wall
 	n.Dialer = n.newDialer()
 	err = n.openStore(records.Options{
 		Path: filepath.Join(n.o.State, recordsFile), Root: id.Root, Self: id.ID(), Members: n.Members, Log: n.o.Log, Revoked: revoked,
@@ -226,8 +231,8 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.grid.Store(&grid)
-	if err := id.CheckClock(time.Now()); err != nil { // not fatal: a time service may correct the clock soon after booting
-		n.log.Error("cannot join the pool until the clock is corrected", "err", err, "hint", jobs.HintOf(err))
+	if err := id.CheckClock(n.o.Wall()); err != nil { // Not fatal: a time service may correct the clock, or keepRenewed the certificate.
+		n.log.Error("cannot join the pool until the clock is corrected or the certificate is renewed", "err", err, "hint", jobs.HintOf(err))
 	}
 	if err := n.renewExpired(ctx); err != nil {
 		return err
@@ -329,7 +334,7 @@ func (n *Node) startGossip(boot uint64, packets net.PacketConn) error {
 		},
 		CoresEvery: n.o.CoresEvery, PacketKey: n.Grid().PacketKey,
 		Packets: packets, Streams: n.listener.Gossip(), Dial: n.Dialer.Stream,
-		VerifyVoucher: n.verifyVoucher, Log: n.o.Log.With("component", "gossip"),
+		VerifyVoucher: n.verifyVoucher, Clock: n.o.Wall, Log: n.o.Log.With("component", "gossip"),
 		// Not checkRevoked: a machine that is revoked itself must not tell the pool that all others have left.
 		Revoked:  func(id jobs.AgentID) error { return n.Revocations().Check(id) },
 		OnChange: n.membersChanged, OnWake: n.woken,
@@ -352,6 +357,7 @@ func (n *Node) membersChanged() {
 func (n *Node) newDialer() *rpc.Dialer {
 	return rpc.NewDialer(rpc.DialOptions{
 		Identity: n.Identity, Root: n.Identity().Root, Dial: n.o.Network.Dial, Calls: n.o.Network.Calls, Met: n.met, Revoked: n.checkRevoked,
+		Clock: n.o.Wall,
 	})
 }
 

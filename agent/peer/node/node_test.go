@@ -300,11 +300,11 @@ func TestBlobsStayWithRecords(t *testing.T) {
 		time.Sleep(5 * 24 * time.Hour)
 		n, stop := p.serve(1, state)
 		defer stop()
-		time.Sleep(30 * time.Minute)
+		time.Sleep(24 * time.Hour)
 		if !n.Store.Keeps(job) || len(n.Blobs.List()) != 1 {
-			t.Error("a job that this process has just found ended is deleted")
+			t.Error("a job that this peer has seen expired for only a day is deleted")
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(90 * time.Minute)
 		if n.Store.Keeps(job) || len(n.Blobs.List()) != 0 {
 			t.Error("a job that ended days ago is not deleted")
 		}

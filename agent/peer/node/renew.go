@@ -16,25 +16,67 @@ import (
 const (
 	// maxCoordinators bounds the addresses that are kept at which the coordinator was.
 	maxCoordinators = 8
-	// renewRetry spaces attempts to renew a certificate.
-	renewRetry = 10 * time.Minute
-	// renewLook is how often a peer looks whether it is time: on a machine that slept, the certificate may have ended, and
-	// nobody lets it in.
+	// renewRetry spaces attempts to renew a certificate. urgentRetry replaces it while the certificate is not valid, unless the
+	// coordinator has refused: the peer is then outside the pool, and cannot see when the coordinator or its clock is back.
+	renewRetry  = 10 * time.Minute
+	urgentRetry = 20 * time.Second
+	// renewLook is how often a peer checks whether the renewal is due.
 	renewLook = time.Minute
 )
 
-// keepRenewed renews the certificate when half of its life is over, or it was made while a clock was ahead.
+// keepRenewed renews the certificate when half of its life is over, or if it has not begun because it was made while a clock was ahead.
 func (n *Node) keepRenewed(ctx context.Context) {
-	every(ctx, func() time.Duration {
-		ahead := n.Identity().Caller().NotAfter.Sub(n.gridTime()) > identity.CertificateLife+24*time.Hour
-		if wait := n.Identity().RenewAt().Sub(n.o.Wall()); wait > 0 && !ahead {
-			return min(wait, renewLook)
+	var warned time.Time
+	everyOrWhen(ctx, n.renewNow, func() time.Duration {
+		if id, now := n.Identity(), n.o.Wall(); !id.RenewalDue(now) {
+			return min(id.RenewAt().Sub(now), renewLook)
 		}
-		if err := n.renew(ctx); err != nil && ctx.Err() == nil {
+		err := n.renew(ctx)
+		if err == nil {
+			if n.Identity().RenewalDue(n.o.Wall()) { // The coordinator's clock differs by days.
+				return jitter(renewRetry)
+			}
+			return renewLook
+		}
+		if ctx.Err() == nil && time.Since(warned) >= renewRetry/2 {
+			warned = time.Now()
 			n.log.Warn("cannot renew the certificate", "ends", n.Identity().Caller().NotAfter, "err", err)
 		}
-		return jitter(renewRetry)
+		if isRefusal(err) || n.Identity().Caller().ValidAt(n.o.Wall()) {
+			return jitter(renewRetry)
+		}
+		return jitter(urgentRetry)
 	})
+}
+
+// isRefusal reports whether the coordinator has answered a request for renewal, and denied it.
+func isRefusal(err error) bool {
+	return jobs.KindOf(err) == jobs.Denied && !errors.Is(err, identity.ErrClock)
+}
+
+// CheckRenewal returns the coordinator's reason if it has refused to renew the certificate of a state folder, and that renewal is
+// still due. The text includes the remedy. If the folder cannot tell, the result is nil.
+func CheckRenewal(state string) error {
+	dir, id, err := openIdentity(state)
+	if err != nil {
+		return nil // There is no certificate to renew.
+	}
+	defer dir.Close() // nothing was written
+	if grid, err := LoadGrid(dir); err == nil && grid.RenewalRefused != "" && id.RenewalDue(time.Now()) {
+		return jobs.Errorf(jobs.Denied, "the coordinator has refused to renew the certificate: %s", grid.RenewalRefused)
+	}
+	return nil
+}
+
+// saveRefusal stores the coordinator's reason for CheckRenewal.
+func (n *Node) saveRefusal(reason string) {
+	if n.Grid().RenewalRefused == reason {
+		return
+	}
+	n.changeGrid(func(g *Grid) { g.RenewalRefused = reason })
+	if err := n.disk.Do(n.saveSelf); err != nil {
+		n.log.Warn("cannot save why the renewal was refused", "err", err)
+	}
 }
 
 func (n *Node) renew(ctx context.Context) error {
@@ -46,12 +88,24 @@ func (n *Node) renew(ctx context.Context) error {
 			return Renew(ctx, dialer, old, n.coordinators())
 		}
 	}
-	id, voucher, err := renew(ctx, n.Identity())
+	old := n.Identity()
+	id, voucher, err := renew(ctx, old)
+	if isRefusal(err) {
+		n.saveRefusal(err.Error())
+	}
 	if err != nil {
 		return err
 	}
+	// A coordinator whose clock alone is ahead issues certificates that no agent accepts yet.
+	if err := id.CheckClock(n.o.Wall()); err != nil && id.CheckClock(n.gridTime()) != nil {
+		return fmt.Errorf("keeping the old certificate instead of the new one: %w", err)
+	}
 	n.id.Store(id)
-	n.changeGrid(func(g *Grid) { g.Voucher, g.VoucherEnds = voucher, endOf(id) })
+	if !old.Caller().ValidAt(n.o.Wall()) && id.Caller().ValidAt(n.o.Wall()) {
+		n.Dialer.Reconnect() // Peers refuse calls on connections that were made with the old certificate.
+		defer n.recontact()
+	}
+	n.changeGrid(func(g *Grid) { g.Voucher, g.VoucherEnds, g.RenewalRefused = voucher, endOf(id), "" })
 	if n.gossip.Load() != nil {
 		n.update(func(s *gossip.State) { s.Voucher = n.voucher() })
 	}
@@ -99,7 +153,7 @@ func (n *Node) learnCoordinator(others []peer.Member) {
 // renewExpired renews a certificate that ended while this peer was off: without it nobody lets it in.
 func (n *Node) renewExpired(ctx context.Context) error {
 	ends := earlier(n.Identity().Caller().NotAfter, n.voucher().NotAfter)
-	if time.Now().Before(ends) {
+	if n.o.Wall().Before(ends) {
 		return nil
 	}
 	n.log.Info("the certificate has expired by this machine's clock; renewing it", "ended", ends)
@@ -109,7 +163,7 @@ func (n *Node) renewExpired(ctx context.Context) error {
 		return err
 	} else if err != nil {
 		return jobs.WithHint(fmt.Errorf("renew the certificate that ended on %s: %w", ends.Format(time.DateTime), err),
-			"if today is not %s, correct this machine's clock; otherwise start again when the coordinator runs", time.Now().Format(time.DateOnly))
+			"if today is not %s, correct this machine's clock; otherwise start again when the coordinator runs", n.o.Wall().Format(time.DateOnly))
 	}
 	return nil
 }

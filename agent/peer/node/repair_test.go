@@ -821,7 +821,7 @@ func TestP11BlobsOfOneAgent(t *testing.T) {
 	})
 }
 
-// TestAbandonedCheckpointsGo: 120 h after the last one of a unit its checkpoints go.
+// TestAbandonedCheckpointsGo: 120 h after the last one of a unit its checkpoints go, once the clock has shown that for a day.
 func TestAbandonedCheckpointsGo(t *testing.T) {
 	inOffice(t, 1, [2]int{11, 0}, func(o *office) {
 		n := o.nodes[0]
@@ -836,11 +836,11 @@ func TestAbandonedCheckpointsGo(t *testing.T) {
 		}
 		o.on(0)
 		n = o.nodes[0]
-		time.Sleep(90 * time.Minute)
+		time.Sleep(25 * time.Hour)
 		if !n.Blobs.Has(o.blob.Digest) {
 			t.Error("gone too early")
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(4 * time.Hour)
 		if n.Blobs.Has(o.blob.Digest) {
 			t.Error("still here")
 		}

@@ -33,7 +33,7 @@ func (n *Node) openReplicas() {
 	}
 	n.janitor = replica.NewJanitor(replica.JanitorOptions{
 		Replicator: n.replicator, Store: n.Blobs, IsCoordinator: !n.isAgent(), Busy: n.o.Busy, Free: n.o.Free, DiskError: n.Disk,
-		ClockIsWrong: func() bool { return n.Clock().Off },
+		ConfirmedTime: n.Store.ConfirmedTime,
 	})
 	n.repairer = replica.NewRepairer(replica.RepairerOptions{
 		Replicator: n.replicator, Records: n.Store, Checkpoints: n.o.Saved,

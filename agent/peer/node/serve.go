@@ -63,6 +63,7 @@ func (n *Node) startDuties(ctx context.Context) (stop func()) {
 	}
 	work.Go(func() { n.keepSpreading(ctx) })
 	work.Go(func() { n.keepArchive(ctx) })
+	work.Go(func() { n.watchClock(ctx) })
 	work.Go(func() { n.keepRenewed(ctx) })
 	work.Go(func() { n.keepSwept(ctx) })
 	work.Go(func() { n.keepTrimmed(ctx) })

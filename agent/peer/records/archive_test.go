@@ -149,6 +149,7 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	sweep(-year, 2, 0)
 	sweep(25*time.Hour, 0, 0)
 	w.must(s.DeleteLikeOlderRelease(retry.id))
+	s.Confirm(now)
 	sweep(records.KeepEnded-2*time.Hour, 0, 0)
 	sweep(2*time.Hour, 0, 2)
 	if n, err := s.OnDisk(); err != nil || n > 0 || !s.IsEmpty() {

@@ -375,6 +375,7 @@ func TestSweep(t *testing.T) {
 		if _, n := s.Used(j.shard(0), w.agents[0].ID()); n != 2 {
 			t.Errorf("%d accounts are left, expected 2", n)
 		}
+		s.Confirm(j.manifest.Expires.Add(time.Hour))
 		sweep(records.KeepEnded, nil, nil)
 		sweep(records.KeepEnded+1, nil, this)
 		if s.Keeps(j.id) || !s.Keeps(stays.id) {

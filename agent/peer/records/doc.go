@@ -24,7 +24,8 @@
 //	Store.Add ──verify──▶ one bbolt transaction (fsync) ──▶ ledger in memory ──▶ OnChange
 //
 // A record is accepted if its job is live, its signers' certificates lead to the grid's root, and its sizes and numbers are within
-// bounds. It is on disk before Add returns. Store.Sweep deletes it three days after the job has expired.
+// bounds. It is on disk before Add returns. Store.Sweep deletes it three days after the job has expired, once
+// Store.ConfirmedTime agrees.
 //
 // A report also needs receipts for its pack from enough holders (peer.Needed). A receipt counts for 120 hours after its holder was
 // last seen, because a PC that is off still has its replica. A report with too few receipts is refused temporarily. Its sender then

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
@@ -27,11 +28,13 @@ const (
 	SpareLater = spareLater
 )
 
-// KeepEnded is how long after its expiry a job is deleted, KeepRunning how long the process must have seen that.
-const (
-	KeepEnded   = keepEnded
-	KeepRunning = keepRunning
-)
+// KeepEnded is how long after its expiry a job is deleted.
+const KeepEnded = keepEnded
+
+// Confirm makes a store's clock readings confirm a time, as if its peer had run for a day since.
+func (s *Store) Confirm(at time.Time) {
+	s.clock.readings = slices.Repeat([]int64{at.Unix()}, confirmations)
+}
 
 // SetBoot writes the number of the last start into a file.
 func SetBoot(t *testing.T, path string, boot uint64) {

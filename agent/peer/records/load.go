@@ -143,7 +143,7 @@ func (u *unarchivedJobs) load(ids []jobs.JobID, now time.Time) (pending repairs,
 		case job.manifest == nil:
 			pending.orphans = append(pending.orphans, job.id)
 		case pastTime(job.manifest, now):
-			u.expireLocked(job.id, job.manifest, now)
+			u.expired[job.id] = job.manifest.Expires
 		default:
 			delete(u.expired, job.id)
 			displaced, installErr := u.installLocked(job)

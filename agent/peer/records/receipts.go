@@ -45,7 +45,7 @@ type sighting struct {
 // See notes which members may hold blobs now, and writes that down now and then. It is to be called when the pool
 // changed and every few minutes.
 func (s *Store) See(now time.Time) error {
-	members := s.o.Members()
+	members, confirmed := s.o.Members(), s.ConfirmedTime(now)
 	s.holders.mu.Lock()
 	h := &s.holders
 	for _, m := range members {
@@ -55,7 +55,7 @@ func (s *Store) See(now time.Time) error {
 			h.last[m.ID] = sighting{now, m.Class}
 		}
 	}
-	h.forget(now)
+	h.forget(confirmed)
 	age := now.Sub(h.saved)
 	due := age >= saveSeen || h.fresh && age >= saveNew
 	var values map[jobs.AgentID]sighting

@@ -86,7 +86,7 @@ type Store struct {
 	loaded     *archiveCache
 	authors    *authors
 	holders    holders
-	expiry     archiveExpiry
+	clock      clockReadings
 	allJobs    allJobsCache
 
 	senders  atomic.Int64 // calls of eachBatch in progress
@@ -126,6 +126,9 @@ func (s *Store) openParts() (err error) {
 		return err
 	}
 	if err := s.db.View(s.loadSeen); err != nil {
+		return err
+	}
+	if err := s.db.View(s.clock.load); err != nil {
 		return err
 	}
 	if s.archive, err = archive.Open(s.db, s.o.Self, s.o.Wall); err != nil {

@@ -3,19 +3,15 @@ package records
 import (
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
-// keepEnded and keepRunning are when a job that is past its time may be deleted: so long after its expiry, and
-// after it was past its time in this process for so long.
 const (
-	keepEnded   = 72 * time.Hour
-	keepRunning = time.Hour
+	// keepEnded is how long after its expiry a job is deleted, if ConfirmedTime is past the expiry too.
+	keepEnded = 72 * time.Hour
 	// keepOver is how long the blobs of a job outlive its cancel or seal here, where their room is not needed. The time
 	// starts anew with the process: that needs nothing on disk and errs on the side of keeping.
 	keepOver = time.Hour
@@ -23,18 +19,21 @@ const (
 
 // Sweep takes jobs out of memory that are past their time by more than ledger.Skew: they are shown, served and
 // taken no more. Much later it deletes them. The clock may be wrong, and a journal is the only copy of what it
-// says: nothing is deleted before keepEnded and keepRunning are over, and a job whose time comes back with the
+// says: nothing is deleted before keepEnded is over and ConfirmedTime agrees, and a job whose time comes back with the
 // right clock is live again with all that was said of it. The records of jobs that were cancelled or sealed stay as
 // those of any other.
 //
 // It returns the jobs that ended since the last call, in whichever way, and those whose blobs can go: the deleted
 // ones and, once each, those that have been cancelled or sealed for keepOver. Of archived jobs it returns only the deleted ones.
 func (s *Store) Sweep(now time.Time) (ended, free []jobs.JobID, err error) {
-	found := s.unarchived.sweep(now)
+	clockErr := s.readClock(now)
+	deleteBefore := slices.MinFunc([]time.Time{archive.EarliestLiveExpiry(s.ConfirmedTime(now)), now.Add(-keepEnded)}, time.Time.Compare)
+	found := s.unarchived.sweep(now, deleteBefore)
 	s.loaded.unload(func(job *wholeJob) bool { return pastTime(job.Manifest, now) })
-	archived, err := s.archive.ExpiringBetween(time.Time{}, s.expiry.advance(now))
+	archived, err := s.archive.ExpiringBetween(time.Time{}, deleteBefore)
 	deleted := slices.Concat(found.deletable, archived)
-	return slices.Concat(found.expired, found.freed), slices.Concat(found.freed, deleted), errors.Join(err, s.load(found.liveAgain, now), s.deleteJobs(deleted))
+	err = errors.Join(clockErr, err, s.load(found.liveAgain, now), s.deleteJobs(deleted))
+	return slices.Concat(found.expired, found.freed), slices.Concat(found.freed, deleted), err
 }
 
 // swept is the unarchived jobs whose state a sweep has changed.
@@ -45,24 +44,24 @@ type swept struct {
 	deletable []jobs.JobID
 }
 
-func (u *unarchivedJobs) sweep(now time.Time) (found swept) {
+func (u *unarchivedJobs) sweep(now, deleteBefore time.Time) (found swept) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, job := range slices.Clone(u.byAge) {
 		switch {
 		case pastTime(job.Manifest, now):
 			found.expired = append(found.expired, job.ID)
-			u.expireLocked(job.ID, job.Manifest, now)
+			u.expired[job.ID] = job.Manifest.Expires
 			u.removeLocked(job)
 		case job.over() && !job.freed && now.Sub(job.endedAt) >= keepOver:
 			job.freed, found.freed = true, append(found.freed, job.ID)
 		}
 	}
-	for id, e := range u.expired {
+	for id, expires := range u.expired {
 		switch {
-		case !e.expires.Before(archive.EarliestLiveExpiry(now)):
+		case !expires.Before(archive.EarliestLiveExpiry(now)):
 			found.liveAgain = append(found.liveAgain, id)
-		case now.After(e.expires.Add(keepEnded)) && now.Sub(e.since) >= keepRunning:
+		case expires.Before(deleteBefore):
 			delete(u.expired, id)
 			found.deletable = append(found.deletable, id)
 		}
@@ -70,30 +69,23 @@ func (u *unarchivedJobs) sweep(now time.Time) (found swept) {
 	return found
 }
 
-func (u *unarchivedJobs) expireLocked(id jobs.JobID, m *manifest.Manifest, now time.Time) {
-	if _, known := u.expired[id]; !known {
-		u.expired[id] = expiredJob{m.Expires, now}
-	}
+// MayReturn reports whether a job has expired by this peer's clock, but would be runnable again if that clock turned out to be
+// wrong. Nothing that the job needs to finish may be deleted meanwhile.
+func (s *Store) MayReturn(id jobs.JobID) bool {
+	now := s.o.Wall()
+	expires, isOpen := s.unarchived.expiryIfOpen(id)
+	return isOpen && (now.After(expires) || s.Expired(id)) && !s.ConfirmedTime(now).After(expires)
 }
 
-// archiveExpiry applies keepEnded and keepRunning to the archived jobs, without any state for each of them.
-type archiveExpiry struct {
-	mu        sync.Mutex
-	confirmed time.Time // the clock showed this at least keepRunning ago, and never less since
-	pending   time.Time // the next value of confirmed
-}
-
-// advance returns the expiry before which archived jobs may be deleted.
-func (e *archiveExpiry) advance(now time.Time) time.Time {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	switch {
-	case e.pending.IsZero() || now.Before(e.pending):
-		e.confirmed, e.pending = time.Time{}, now
-	case now.Sub(e.pending) >= keepRunning:
-		e.confirmed, e.pending = e.pending, now
+// expiryIfOpen returns the expiry of a job that is not known to be cancelled or sealed, even if it is out of memory.
+func (u *unarchivedJobs) expiryIfOpen(id jobs.JobID) (expires time.Time, isOpen bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if job := u.jobs[id]; job != nil {
+		return job.Manifest.Expires, !job.over()
 	}
-	return slices.MinFunc([]time.Time{archive.EarliestLiveExpiry(e.confirmed), now.Add(-keepEnded)}, time.Time.Compare)
+	expires, isOpen = u.expired[id]
+	return expires, isOpen
 }
 
 // WithDeletableBlobs returns those of some jobs that have been archived for so long that their blobs can go. Sweep does not name them.

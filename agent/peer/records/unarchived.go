@@ -18,18 +18,12 @@ type unarchivedJobs struct {
 	epoch uint64 // see Cursor
 
 	// The set's lock guards these.
-	expired          map[jobs.JobID]expiredJob
+	expired          map[jobs.JobID]time.Time // the expiries of jobs whose records are out of memory, but still on disk
 	archiveSequences archiveSequences
 }
 
-// expiredJob is a job past its time. Its records are out of memory, but still on disk.
-type expiredJob struct {
-	expires time.Time
-	since   time.Time // when this process first saw it so
-}
-
 func newUnarchivedJobs(set *jobSet) *unarchivedJobs {
-	return &unarchivedJobs{jobSet: set, epoch: rand.Uint64(), expired: map[jobs.JobID]expiredJob{}, archiveSequences: archiveSequences{}}
+	return &unarchivedJobs{jobSet: set, epoch: rand.Uint64(), expired: map[jobs.JobID]time.Time{}, archiveSequences: archiveSequences{}}
 }
 
 // count returns the number of live jobs, and of those past their time.

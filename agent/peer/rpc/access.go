@@ -18,6 +18,7 @@ import (
 type Rule struct {
 	Roles   []peer.Role
 	Expired bool // also callers whose certificate has ended
+	Early   bool // with Expired: also callers whose certificate has not begun, because a clock was wrong
 }
 
 // Table maps full method names to rules. What it does not list is denied.
@@ -38,7 +39,7 @@ func Access() Table {
 			Roles: []peer.Role{nobody, agent, coordinator, submitter, operator}, Expired: true,
 		},
 		gridv1.Coordinator_Renew_FullMethodName: {
-			Roles: []peer.Role{agent, coordinator, submitter, operator}, Expired: true,
+			Roles: []peer.Role{agent, coordinator, submitter, operator}, Expired: true, Early: true,
 		},
 		gridv1.Coordinator_Resign_FullMethodName: {
 			Roles: []peer.Role{agent, submitter, operator}, Expired: true,
@@ -124,7 +125,7 @@ func infoOf(ctx context.Context) authInfo {
 	}
 	info, _ := p.AuthInfo.(authInfo)
 	c := &info.caller
-	c.Expired = c.Role != peer.Anonymous && time.Now().After(c.NotAfter)
+	c.Expired = c.Role != peer.Anonymous && !c.ValidAt(info.accept.Time())
 	return info
 }
 
@@ -150,8 +151,8 @@ func Allow(ctx context.Context, method string) (identity.Caller, error) {
 // check returns why the table does not let the caller call a method.
 func (info authInfo) check(method string) error {
 	c, rule := info.caller, access()[method]
-	if info.revoked != nil {
-		if err := info.revoked(c.ID); err != nil {
+	if info.accept.Revoked != nil {
+		if err := info.accept.Revoked(c.ID); err != nil {
 			return err
 		}
 	}
@@ -161,6 +162,10 @@ func (info authInfo) check(method string) error {
 			"join the grid first: `gridagent join` or `gridctl login`, with a token")
 	case !slices.Contains(rule.Roles, c.Role):
 		return jobs.Errorf(jobs.Denied, "%s is not for the role %s", method, c.Role)
+	case c.Expired && info.accept.Time().Before(c.NotBefore) && !rule.Early:
+		return jobs.WithHint(
+			jobs.Errorf(jobs.Expired, "the certificate of %s is valid from %s only", c.ID.Short(), c.NotBefore.UTC().Format(time.RFC3339)),
+			"renew it at the coordinator, and compare the clocks")
 	case c.Expired && !rule.Expired:
 		return jobs.WithHint(
 			jobs.Errorf(jobs.Expired, "the certificate of %s ended at %s", c.ID.Short(), c.NotAfter.UTC().Format(time.RFC3339)),

@@ -327,6 +327,18 @@ func TestAConnectionOutlivesItsCertificate(t *testing.T) {
 	})
 }
 
+func TestP10ACertificateFromTheFutureMayOnlyBeRenewed(t *testing.T) {
+	grid := identitytest.NewGrid(t)
+	for _, id := range []*identity.Identity{grid.Agent(), grid.Role(peer.Submitter, "a"), grid.Role(peer.Operator, "b")} {
+		ctx := rpc.WithCaller(t.Context(), identitytest.Postdate(t, grid.Authority, id, 48*time.Hour).Caller())
+		for method := range rpc.Access() {
+			if _, err := rpc.Allow(ctx, method); (err == nil) != (method == gridv1.Coordinator_Renew_FullMethodName) {
+				t.Errorf("%s calls %s: %v", id.Caller().Role, method, err)
+			}
+		}
+	}
+}
+
 func TestAllowDeniesWhatIsNotListed(t *testing.T) {
 	grid := identitytest.NewGrid(t)
 	for _, id := range []*identity.Identity{grid.Agent(), coordinator(grid), grid.Role(peer.Operator, "a")} {

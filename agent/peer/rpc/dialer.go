@@ -35,6 +35,8 @@ const (
 
 // DialOptions say who dials and whom it trusts.
 type DialOptions struct {
+	// Clock is the time by which servers' certificates are checked. Nil: time.Now.
+	Clock func() time.Time
 	// Identity returns the current one, or nil for an anonymous caller. It is asked at each handshake.
 	Identity func() *identity.Identity
 	// Root is the grid's root certificate. A newcomer has none yet and sets Pin, of its token, instead; it
@@ -303,12 +305,12 @@ func (d *Dialer) conf(t target, server *identity.Caller) *tls.Config {
 	if d.o.Identity != nil {
 		id = d.o.Identity()
 	}
-	conf := identity.ClientTLS(id, d.o.Root, t.expect)
+	conf := identity.ClientTLSWithClock(id, d.o.Root, t.expect, d.o.Clock)
 	verify := conf.VerifyConnection
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
 		err := verify(state)
 		if err == nil {
-			*server, err = identity.Accept{Revoked: d.o.Revoked}.Caller(state, d.o.Root)
+			*server, err = identity.Accept{Revoked: d.o.Revoked, Clock: d.o.Clock}.Caller(state, d.o.Root)
 		}
 		if err == nil && d.o.Met != nil {
 			d.o.Met(state)

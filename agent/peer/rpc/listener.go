@@ -197,7 +197,7 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	}
 	calls := l.callLimits(caller, host)
 	begun := func(call context.Context) { l.begun(call, raw, calls) }
-	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
+	s := &secured{Conn: c, caller: caller, accept: l.o.Accept, begun: begun, release: release}
 	if state.NegotiatedProtocol == protocolGRPC {
 		s.below = below // gRPC has a single writer.
 

@@ -17,7 +17,7 @@ type secured struct {
 	net.Conn
 	below   *coalescer                 // what the TLS connection writes to; optional
 	caller  identity.Caller            // the other end
-	revoked func(jobs.KeyID) error     // on the server's side, as the next
+	accept  identity.Accept            // on the server's side, as the next
 	begun   func(call context.Context) // told of each call before anything of it is read
 	release func()                     // gives its place among the connections back; may be nil
 	once    sync.Once
@@ -66,7 +66,7 @@ func (h handshaken) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 		return nil, nil, jobs.Errorf(jobs.Internal, "a connection that did not come from this package's listener or dialer")
 	}
 	info := newAuthInfo(s.caller)
-	info.called, info.revoked, info.begun = h.called, s.revoked, s.begun
+	info.called, info.accept, info.begun = h.called, s.accept, s.begun
 	return s, info, nil
 }
 
@@ -89,9 +89,9 @@ type authInfo struct {
 	level
 	caller identity.Caller
 	called func(who identity.Caller, method string) // told of what Allow lets pass; nil: nobody is
-	// revoked is identity.Accept's, asked at each call: connections outlive it that a key is revoked.
-	revoked func(jobs.KeyID) error
-	begun   func(call context.Context) // told of each call before anything of it is read
+	// accept is asked at each call, because a connection can outlive a key's revocation or a change of the clock.
+	accept identity.Accept
+	begun  func(call context.Context) // told of each call before anything of it is read
 }
 
 // AuthType implements credentials.AuthInfo.

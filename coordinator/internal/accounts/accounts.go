@@ -36,7 +36,9 @@ type Options struct {
 	Owner func(by jobs.KeyID) string // in the certificate of a submitter; empty: none is known
 	// Submitters says that there is a metric by submitter, which has people's names in it.
 	Submitters bool
-	Log        *slog.Logger
+	// ConfirmedTime decides when jobs are folded and rows deleted; see records.Store.ConfirmedTime. Nil: the clock is trusted.
+	ConfirmedTime func(now time.Time) time.Time
+	Log           *slog.Logger
 }
 
 // Look is what was seen at one moment.
@@ -66,10 +68,8 @@ type Book struct {
 	kept
 	looked  time.Time // last
 	shown   atomic.Pointer[map[series]uint64]
-	aged    uint32    // the hour before which rows have been too old since agedAt
-	agedAt  time.Time // zero: just started
-	ready   bool      // counters may be shown
-	failing bool      // the last write failed
+	ready   bool // counters may be shown
+	failing bool // the last write failed
 
 	offered     *hourly                     // core time that agents offered
 	offline     *hourly                     // core time of office PCs that were asleep or off
@@ -105,7 +105,6 @@ type job struct {
 	whose
 	owner   string
 	expires time.Time
-	past    time.Time                     // since when it is past its time, as this process saw; zero: it is not
 	account []ledger.HourSpend            // when all shards were known last
 	shards  map[uint32][]ledger.HourSpend // since the start
 	all     uint32                        // shards that there are
@@ -116,6 +115,9 @@ type job struct {
 
 // New opens the file, or makes one.
 func New(o Options) (*Book, error) {
+	if o.ConfirmedTime == nil {
+		o.ConfirmedTime = func(now time.Time) time.Time { return now }
+	}
 	b := &Book{
 		o: o, log: o.Log.With("component", "accounts"), born: time.Now(), becameReady: make(chan struct{}, 1),
 		offered:     newHourly(bucketOffered, seriesOf(metricOffered)),

@@ -28,6 +28,9 @@ import (
 
 var noon = time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC)
 
+// sure is how far the confirmed time is behind the test's clock.
+const sure = 6 * time.Hour
+
 // hand is a Book whose clock is the test.
 type hand struct {
 	t interface {
@@ -58,6 +61,7 @@ func newHand(t testing.TB) *hand {
 
 func (h *hand) start() {
 	h.t.Helper()
+	h.o.ConfirmedTime = func(time.Time) time.Time { return h.now.Add(-sure) }
 	var err error
 	if h.Book, err = New(h.o); err != nil {
 		h.t.Fatal(err)
@@ -203,7 +207,7 @@ func TestALifeOfAJob(t *testing.T) {
 	expect("restarted at last")
 }
 
-// TestWrongClock: where the clock is ahead for less than six hours, a live job's account goes on and no row is deleted.
+// TestWrongClock: while the clock is ahead of the confirmed time, a live job's account goes on and no row is deleted.
 func TestWrongClock(t *testing.T) {
 	h := newHand(t)
 	ended, live := newJob(1, key(1), time.Hour), newJob(2, key(1), 72*time.Hour)

@@ -24,9 +24,6 @@ const (
 	// submitters who always have work, for the whole of it.
 	KeepRows = 400 * 24 * time.Hour
 	maxRows  = 500_000
-	// sure is how long a job or row has to be past its time in this process before it is folded or deleted: a PC in use
-	// reaches that each day, and a wrong clock is noticed before.
-	sure = 6 * time.Hour
 	// keepFolded is how long a job is remembered whose account is in rows: as long as one may live, and a day. It matters
 	// where a clock goes back only. maxFolded bounds them.
 	keepFolded = 31 * 24 * time.Hour
@@ -60,15 +57,16 @@ func (b *Book) CopyTo(w io.Writer) error {
 
 // write brings the file up to date, in one transaction. What is in memory follows when that has worked.
 func (b *Book) write(now time.Time) error {
+	now = b.o.ConfirmedTime(now) // A wrong date must not fold a live job, or delete rows.
 	folding := map[jobs.JobID]*job{}
 	totals := maps.Clone(b.totals)
 	for id, j := range b.jobs {
-		if j.isOver(now) {
+		if now.After(j.expires.Add(ledger.Skew)) {
 			folding[id] = j
 			addTotal(totals, j)
 		}
 	}
-	first := b.firstHour(now)
+	first := record.HourOf(now.Add(-KeepRows))
 	forgotten := b.forgotten(len(folding), now)
 	counters := b.count(totals, folding)
 	rows := b.rows
@@ -110,30 +108,6 @@ func (b *Book) write(now time.Time) error {
 	}
 	b.totals, b.counters, b.rows = totals, counters, rows
 	return nil
-}
-
-// isOver reports whether a job has been past its time for long enough, as far as this process saw.
-func (j *job) isOver(now time.Time) bool {
-	if !now.After(j.expires.Add(ledger.Skew)) {
-		j.past = time.Time{}
-		return false
-	}
-	if j.past.IsZero() {
-		j.past = now
-	}
-	return now.Sub(j.past) >= sure
-}
-
-// firstHour returns the hour before which rows are deleted: those that are too old by all that the clock showed for long
-// enough. Most of the time there are none.
-func (b *Book) firstHour(now time.Time) uint32 {
-	hour := record.HourOf(now.Add(-KeepRows))
-	first := min(b.aged, hour)
-	if b.aged = first; now.Sub(b.agedAt) < sure {
-		return 0
-	}
-	b.aged, b.agedAt = hour, now
-	return first
 }
 
 // forgotten lists the folded jobs that need not be remembered any more, where so many come on top.

@@ -45,7 +45,7 @@ func (s *Service) CloseToken(name string) (ClosedToken, error) {
 			return nil
 		}
 		state.Revoked = true
-		return putToken(b, state, time.Now())
+		return s.putToken(b, state, time.Now())
 	})
 	return closed, nil
 }

@@ -4,15 +4,16 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"go.etcd.io/bbolt"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -138,31 +139,35 @@ func TestEnrolRefused(t *testing.T) {
 
 // TestTokensAreForgotten keeps the IDs of used tokens only as long as they could be used again.
 func TestTokensAreForgotten(t *testing.T) {
-	p := newPlace(t)
-	now := time.Now()
-	redeem := func(id string, expires, now time.Time) error {
-		_, csr := newRequest(t)
-		return p.service.redeem(identity.Token{ID: id, Expires: expires}, jobs.KeyID(jobs.DigestOf(csr)), now)
-	}
-	if err := redeem("old", now.Add(time.Minute), now); err != nil {
-		t.Fatal(err)
-	}
-	if err := redeem("young", now.Add(time.Hour), now); err != nil {
-		t.Fatal(err)
-	}
-	refused(t, redeem("old", now.Add(time.Minute), now), jobs.Denied, "used already")
-	if err := redeem("new", now.Add(time.Hour), now.Add(2*time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	var kept []string
-	err := p.options.Store.DB().View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketTokens).ForEach(func(k, _ []byte) error {
-			kept = append(kept, string(k))
-			return nil
-		})
+	synctest.Test(t, func(t *testing.T) {
+		p := newPlace(t)
+		now := time.Now()
+		redeem := func(id string, expires, now time.Time) error {
+			_, csr := newRequest(t)
+			return p.service.redeem(identity.Token{ID: id, Expires: expires}, jobs.KeyID(jobs.DigestOf(csr)), now)
+		}
+		if err := errors.Join(redeem("old", now.Add(time.Minute), now), redeem("young", now.Add(week), now.Add(55*day))); err != nil {
+			t.Fatal(err)
+		}
+		refused(t, redeem("old", now.Add(time.Minute), now), jobs.Denied, "used already") // despite the wrong date in between
+		p.runForADay()
+		if err := redeem("new", now.Add(week), time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if kept, err := p.service.tokenStates(); err != nil || !slices.Equal(tokenIDs(kept), []string{"new", "young"}) {
+			t.Errorf("kept %v, %v", kept, err)
+		}
 	})
-	if err != nil || len(kept) != 2 || kept[0] != "new" || kept[1] != "young" {
-		t.Errorf("kept %v, %v", kept, err)
+}
+
+// runForADay lets the store confirm the present time. It must be called in a bubble.
+func (p *place) runForADay() {
+	p.t.Helper()
+	for range 26 * time.Hour / records.SweepEvery {
+		time.Sleep(records.SweepEvery)
+		if _, _, err := p.options.Store.Sweep(time.Now()); err != nil {
+			p.t.Fatal(err)
+		}
 	}
 }
 

@@ -96,11 +96,12 @@ func addToken(entry *gridv1.KeyEntry, id string) {
 // registerCertificate records that a key got a certificate. token is the ID of the token that it joined with, or empty for a
 // renewal.
 func (s *Service) registerCertificate(ctx context.Context, who identity.Caller, token string) error {
-	now := time.Now()
+	now := s.o.Authority.Now()
 	return s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
 		return changeKey(s.log, b, who.ID, func(e *gridv1.KeyEntry) {
 			setGrant(e, who)
-			e.CertifiedWeek = now.Truncate(week).Unix() // The zero Time is a Monday.
+			// A renewal under a clock that is behind must not make the key lapse once that is corrected.
+			e.CertifiedWeek = max(e.GetCertifiedWeek(), now.Truncate(week).Unix()) // The zero Time is a Monday.
 			if token == "" {
 				return
 			}

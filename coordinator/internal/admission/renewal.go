@@ -11,12 +11,12 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// maxRefused bounds the unregistered keys that are remembered for the operator.
+// maxRefused bounds the refused keys that are remembered for the operator.
 const maxRefused = 1000
 
 const hasLeft = "has left the grid"
 
-// refusedKeys are the unregistered keys that asked for a renewal since the start, so that the operator sees what to approve.
+// refusedKeys are the keys whose last renewal since the start needed approval, so that the operator sees what to approve.
 type refusedKeys struct {
 	mu   sync.Mutex
 	keys []identity.Caller // the oldest first
@@ -31,11 +31,37 @@ func (r *refusedKeys) add(who identity.Caller) {
 	}
 }
 
-// Refused returns the keys whose renewal was refused since the start, and whose role is not in the register.
+func (r *refusedKeys) remove(id jobs.KeyID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.keys = slices.DeleteFunc(r.keys, func(o identity.Caller) bool { return o.ID == id })
+}
+
+// Refused returns the keys whose last renewal since the start needed approval.
 func (s *Service) Refused() []identity.Caller {
 	s.refused.mu.Lock()
 	defer s.refused.mu.Unlock()
 	return slices.Clone(s.refused.keys)
+}
+
+// WaitingKey is a key that has asked for a renewal, and needs the operator's approval.
+type WaitingKey struct {
+	identity.Caller
+	Reason string // continues a sentence that begins with the key
+}
+
+// Waiting returns those of the refused keys that still need approval. It omits keys that have left or were revoked.
+func (s *Service) Waiting() (waiting []WaitingKey, _ error) {
+	for _, who := range s.Refused() {
+		entry, err := s.Entry(who.ID)
+		if err != nil {
+			return waiting, err
+		}
+		if reason := s.whyApproval(entry, who); reason != "" && !entry.GetLeft() && !s.o.Store.Revoked().Has(who.ID) {
+			waiting = append(waiting, WaitingKey{who, reason})
+		}
+	}
+	return waiting, nil
 }
 
 // errNeedsApproval has the advice in its message, because released programs replace the hint.
@@ -49,30 +75,39 @@ func (s *Service) checkRenewal(who identity.Caller) error {
 	if err != nil {
 		return err
 	}
-	refuse := func(why string) error {
-		if entry.GetRole() == gridv1.Role_ROLE_UNSPECIFIED { // Approval needs the role.
-			s.refused.add(who)
-		}
-		return errNeedsApproval(who.ID, why)
+	if !entry.GetLeft() && !grantMatches(entry, who) {
+		return jobs.Errorf(jobs.Denied, "the key %s is registered with another role, class or owner than its certificate has", who.ID.Short())
 	}
+	if reason := s.whyApproval(entry, who); reason != "" {
+		s.refused.add(who)
+		return errNeedsApproval(who.ID, reason)
+	}
+	s.refused.remove(who.ID)
+	return nil
+}
+
+// whyApproval returns why a key needs approval to renew its certificate, or "". entry is nil if the key is not in the register.
+func (s *Service) whyApproval(entry *gridv1.KeyEntry, who identity.Caller) string {
 	certified := who.NotAfter.Add(-identity.CertificateLife)
+	renewed := certified
+	if s.o.Authority.Now().Before(who.NotBefore) { // It was made under a wrong clock, so its date proves no recent renewal.
+		renewed = time.Time{}
+	}
 	switch {
 	case entry.GetLeft():
-		return refuse(hasLeft)
+		return hasLeft
 	case entry.GetRole() == gridv1.Role_ROLE_UNSPECIFIED && !s.trustsCertificate(who, entry != nil, certified):
-		return refuse("is not in the coordinator's register")
-	case !grantMatches(entry, who):
-		return jobs.Errorf(jobs.Denied, "the key %s is registered with another role, class or owner than its certificate has", who.ID.Short())
-	case s.lapsed(entry, certified):
-		return refuse(fmt.Sprintf("has not renewed its certificate for more than %d days", s.o.Config.RenewWithin/day))
+		return "is not in the coordinator's register"
+	case s.lapsed(entry, renewed):
+		return fmt.Sprintf("has not renewed its certificate for more than %d days", s.o.Config.RenewWithin/day)
 	}
-	return nil
+	return ""
 }
 
 // trustsCertificate reports whether a certificate may stand in for a key's missing or incomplete entry. It may if the register
 // cannot know the key: it was certified before the register began, or in a period that a rollback has erased.
 func (s *Service) trustsCertificate(who identity.Caller, hasEntry bool, certified time.Time) bool {
-	if time.Now().After(who.IssuerEnds) {
+	if s.o.Authority.Now().After(who.IssuerEnds) {
 		return false
 	}
 	return hasEntry || !certified.After(s.origin.Began) || !certified.After(s.o.Rollback.RestoredAt())
@@ -95,5 +130,5 @@ func (s *Service) lapsed(e *gridv1.KeyEntry, certified time.Time) bool {
 	if s.origin.Upgraded {
 		renewals = append(renewals, s.origin.Began)
 	}
-	return time.Since(lastRenewal(e, renewals...)) > s.o.Config.RenewWithin
+	return s.o.Authority.Now().Sub(lastRenewal(e, renewals...)) > s.o.Config.RenewWithin
 }

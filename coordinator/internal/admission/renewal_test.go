@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -61,6 +62,7 @@ func TestRenewalChecks(t *testing.T) {
 	}
 	upgrade := func(p *place, pc *identity.Identity) { p.upgrade(pc) }
 	forget := func(p *place) { // Storing a token deletes the expired ones, which name their keys.
+		p.runForADay()
 		p.sharedToken(1)
 	}
 	loseRegister := func(p *place, _ *identity.Identity) {
@@ -78,11 +80,24 @@ func TestRenewalChecks(t *testing.T) {
 			return id
 		}
 	}
+	postdated := func(before story) story {
+		return func(p *place, pc *identity.Identity) *identity.Identity {
+			return identitytest.Postdate(p.t, p.grid.Authority, before(p, pc), 55*day)
+		}
+	}
+	renewWhileBehind := func(p *place, pc *identity.Identity) {
+		p.service.o.Authority = p.grid.WithClock(func() time.Time { return time.Now().Add(-100 * day) })
+		p.renewAs(pc)
+		p.restart()
+	}
 	for name, test := range map[string]struct {
 		story   story
 		refusal string
 	}{
 		"off for 90 days":           {offFor(90 * day), ""},
+		"from the future":           {postdated(offFor(day)), ""},
+		"from the future, lapsed":   {postdated(offFor(98 * day)), lapsed},
+		"renewed by an old date":    {offFor(60*day, (*place).renewAs, wait(60*day), (*place).renewAs, renewWhileBehind), ""},
 		"off for longer":            {offFor(98 * day), lapsed},
 		"off for long at upgrade":   {offFor(400*day, upgrade, wait(89*day)), ""},
 		"off for long after it":     {offFor(day, upgrade, wait(98*day)), lapsed},
@@ -119,11 +134,15 @@ func TestRenewalChecks(t *testing.T) {
 						t.Errorf("%q does not name the remedy", err)
 					}
 					// The command takes the key's role from the register or from the refused keys.
-					if keys, err := p.service.Keys(); err != nil || (len(p.service.Refused()) == 1) == (keys[id.ID()].GetRole() != 0) {
-						t.Errorf("refused keys: %v; register entry: %v, %v", p.service.Refused(), keys[id.ID()], err)
+					waiting, err := p.service.Waiting()
+					if err != nil || len(p.service.Refused()) != 1 || (len(waiting) == 1) == (test.refusal == hasLeft) {
+						t.Errorf("refused keys: %v; waiting: %v, %v", p.service.Refused(), waiting, err)
 					}
 					if err := Approve(p.options.Store, id.Caller(), p.options.Log); err != nil {
 						t.Fatal(err)
+					}
+					if waiting, err := p.service.Waiting(); err != nil || len(waiting) > 0 {
+						t.Errorf("waiting after the approval: %v, %v", waiting, err)
 					}
 				}
 				p.renewAs(id)

@@ -42,8 +42,10 @@ func decodeToken(id, value []byte) *gridv1.TokenState {
 	return state
 }
 
-// putToken stores a token's state and deletes expired entries. A damaged entry has no expiry and is kept.
-func putToken(b *bbolt.Bucket, state *gridv1.TokenState, now time.Time) error {
+// putToken stores a token's state and deletes expired entries. A damaged entry has no expiry and is kept. A deleted token counts
+// as unused if the clock is set back, so only the confirmed time decides.
+func (s *Service) putToken(b *bbolt.Bucket, state *gridv1.TokenState, now time.Time) error {
+	now = s.o.Store.ConfirmedTime(now)
 	for _, old := range allTokens(b) {
 		if old.GetExpires() > 0 && old.GetExpires() < now.Unix() {
 			if err := b.Delete([]byte(old.GetId())); err != nil {
@@ -115,7 +117,7 @@ func (s *Service) changeToken(now time.Time, change func(*bbolt.Bucket) (*gridv1
 		if state, err = change(b); err != nil {
 			return err
 		}
-		return putToken(b, state, now)
+		return s.putToken(b, state, now)
 	})
 	return state, err
 }
@@ -149,7 +151,7 @@ func (s *Service) revokeAllTokens() error {
 	return s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
 		for _, state := range allTokens(b) {
 			state.Revoked = true
-			if err := putToken(b, state, time.Time{}); err != nil {
+			if err := s.putToken(b, state, time.Time{}); err != nil {
 				return err
 			}
 		}

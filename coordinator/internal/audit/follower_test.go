@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/jobtest"
 	"idlegrid/jobs"
@@ -51,5 +52,32 @@ func TestAJobThatExpiresDuringAReadErrorIsFollowed(t *testing.T) {
 		if follower.jobs[job.ID] == nil {
 			f.t.Error("the job's machines would not be collected")
 		}
+	})
+}
+
+func TestAJobIsFollowedUntilItsExpiryIsConfirmed(t *testing.T) {
+	withLog(t, func(f *fixture) {
+		pool := jobtest.NewPool(f.t, 0)
+		follower, job := f.follow(pool), pool.Admit("running", nil)
+		follower.grid.Members = func() []peer.Member { return nil }
+		follower.OnChange(records.Change{Job: job.ID})
+		time.Sleep(time.Until(job.Manifest.Expires))
+		followAfter := func(d time.Duration) bool {
+			for range d / records.SweepEvery {
+				time.Sleep(records.SweepEvery)
+				if _, _, err := pool.Store.Sweep(time.Now()); err != nil {
+					f.t.Fatal(err)
+				}
+				follower.logRuns(f.t.Context())
+			}
+			return follower.jobs[job.ID] != nil
+		}
+		if !followAfter(9 * time.Hour) {
+			f.t.Error("after a wrong date, the machines of the job's later units would not be logged")
+		}
+		if followAfter(17 * time.Hour) {
+			f.t.Error("an expired job is followed for ever")
+		}
+		f.expect(Submit, Ran)
 	})
 }

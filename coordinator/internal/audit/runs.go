@@ -32,6 +32,7 @@ type followedJob struct {
 	collected bool      // since it last had open units
 	due       time.Time // when to collect; zero: not planned
 	archived  bool
+	expired   bool // it was collected after its expiry, and is followed only in case the clock was wrong
 }
 
 func (j *followedJob) retryPause() time.Duration {
@@ -62,6 +63,12 @@ func (f *Follower) DescribeJob(j records.Job) (Job, error) {
 // isDue reports whether to collect a job's machines now.
 func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 	ended := now.After(j.Manifest.Expires)
+	if j.expired {
+		if ended {
+			return false
+		}
+		j.expired, j.collected = false, false
+	}
 	if !j.archived {
 		tally, err := f.grid.Store.Query().ShardTally(jobs.ShardID{Job: j.ID})
 		if err != nil {
@@ -107,6 +114,9 @@ func (f *Follower) logRuns(ctx context.Context) {
 	f.followExpiredArchive()
 	f.mu.Lock()
 	maps.DeleteFunc(f.jobs, func(_ jobs.JobID, j *followedJob) bool {
+		if j.expired {
+			return time.Now().After(j.Manifest.Expires) && !f.grid.Store.MayReturn(j.ID)
+		}
 		return j.archived && j.collected && j.Manifest.Expires.After(f.archiveSearched)
 	})
 	list := slices.Collect(maps.Values(f.jobs))
@@ -128,11 +138,6 @@ func (f *Follower) logRuns(ctx context.Context) {
 			Kind: Ran, Job: j.description, Target: f.grid.Describe(j.Manifest.Submitter), Machines: machines,
 			Incomplete: !complete || expiredFor >= ledger.Skew,
 		})
-		j.collected, j.due = true, time.Time{}
-		if expiredFor > 0 {
-			f.mu.Lock()
-			delete(f.jobs, j.ID)
-			f.mu.Unlock()
-		}
+		j.collected, j.due, j.expired = true, time.Time{}, expiredFor > 0
 	}
 }

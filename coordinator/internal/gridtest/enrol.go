@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"time"
 
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
@@ -50,4 +51,13 @@ func (g *Grid) Reissue() {
 	dir, err := os.OpenRoot(g.Coordinator.State)
 	g.must(err)
 	g.must(errors.Join(coordinator.Reissue(dir), dir.Close()))
+}
+
+// PostdateLogin gives a user the certificate that a coordinator would issue whose clock is so far ahead.
+func (g *Grid) PostdateLogin(u *User, by time.Duration) {
+	g.T.Helper()
+	dir := g.open(g.Coordinator)
+	authority, err := identity.Open(dir)
+	g.must(errors.Join(err, dir.Close()))
+	u.Identity = identitytest.Postdate(g.T, authority, u.Identity, by)
 }

@@ -169,6 +169,12 @@ func (g *Grid) gossipKeys() [][]byte {
 
 // Start switches the machine on.
 func (m *Machine) Start() {
+	m.grid.T.Helper()
+	m.grid.must(m.TryStart())
+}
+
+// TryStart is Start for a daemon that may fail to open. The machine then stays off.
+func (m *Machine) TryStart() error {
 	g := m.grid
 	g.T.Helper()
 	m.mustBeOff()
@@ -179,7 +185,10 @@ func (m *Machine) Start() {
 	}
 	log := slog.New(&m.heard).With("machine", m.IP)
 	d, err := m.open(network, log)
-	g.must(err)
+	if err != nil {
+		m.off()
+		return err
+	}
 	m.node = d.Node()
 	if m == g.Coordinator {
 		g.register()
@@ -196,11 +205,12 @@ func (m *Machine) Start() {
 		system.Wait()
 		return errors.Join(<-ended, d.Close())
 	}
+	return nil
 }
 
 func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	if m == m.grid.Coordinator {
-		c, err := coordinator.New(m.grid.T.Context(), coordinator.Options{State: m.State, Network: network, Join: m.Join, Metrics: m.metricsListener(), Log: log})
+		c, err := coordinator.New(m.grid.T.Context(), coordinator.Options{State: m.State, Network: network, Join: m.Join, Metrics: m.metricsListener(), Log: log, Wall: m.wall})
 		if err == nil {
 			m.book = c.Accounts()
 		}
@@ -225,8 +235,8 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	return m.agent, err
 }
 
-// Skew sets an agent's clock so far ahead, as far as it decides what has expired: a bubble has one clock, so that
-// timers, leases and certificates go by the right time.
+// Skew sets a machine's clock so far ahead, as far as it decides which jobs and certificates are valid. A bubble has one clock,
+// so timers, leases and users go by the right time.
 func (m *Machine) Skew(by time.Duration) { m.skew.Store(int64(by)) }
 
 // Used returns the CPU time that the agent itself has taken.

@@ -49,9 +49,10 @@ func (g *Grid) NewUser(role peer.Role, owner string) *User {
 	g.users++
 	id, _ := g.issue(identity.Grant{Role: role, Owner: owner})
 	ip := fmt.Sprintf("10.0.2.%d", g.users)
-	u := &User{grid: g, IP: ip, Identity: id, Dialer: rpc.NewDialer(rpc.DialOptions{
-		Identity: func() *identity.Identity { return id }, Root: id.Root, Dial: dialFrom(g.Net.Host(ip)),
-	})}
+	u := &User{grid: g, IP: ip, Identity: id}
+	u.Dialer = rpc.NewDialer(rpc.DialOptions{
+		Identity: func() *identity.Identity { return u.Identity }, Root: id.Root, Dial: dialFrom(g.Net.Host(ip)),
+	})
 	g.T.Cleanup(func() {
 		u.Dialer.Close()
 		g.Net.Stop(ip)

@@ -109,9 +109,9 @@ func (c *ownCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return c.pair, err
 }
 
-// good reports whether a certificate is for all names, and for a while yet.
+// good reports whether a certificate is for all names, has begun, and lasts for a while yet.
 func (c *ownCertificate) good(leaf *x509.Certificate) bool {
-	return time.Until(leaf.NotAfter) > renewBefore &&
+	return !time.Now().Before(leaf.NotBefore) && time.Until(leaf.NotAfter) > renewBefore &&
 		!slices.ContainsFunc(c.names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
 }
 

@@ -511,6 +511,13 @@ func TestOwnCertificate(t *testing.T) {
 		if more := leaf("grid.example", "grid2.example"); more.Equal(first) {
 			t.Error("another name has the old certificate")
 		}
+		early, err := makeCertificate([]string{"grid.example"}, time.Now().AddDate(0, 0, 55))
+		if err := errors.Join(err, dir.WriteFile(CertificateFile, early, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if begins := leaf("grid.example").NotBefore; begins.After(time.Now()) {
+			t.Errorf("a certificate that was made under a wrong date is kept: it begins %v", begins)
+		}
 		time.Sleep(certificateLife - renewBefore + time.Second)
 		if next := leaf("grid.example"); next.Equal(first) || time.Until(next.NotAfter) < certificateLife-time.Minute {
 			t.Errorf("the certificate was not renewed: it ends %v", next.NotAfter)

@@ -129,12 +129,12 @@ func (m *Manager) Load() {
 			m.o.Log.Warn("cannot read the job of a checkpoint; keeping the checkpoint", "job", n.Job, "err", err)
 			continue
 		}
-		if err != nil || n.Author != m.o.Self || n.Unit >= job.Manifest.Units {
+		if err != nil && !m.o.Store.MayReturn(n.Job) || n.Author != m.o.Self || err == nil && n.Unit >= job.Manifest.Units {
 			m.toDelete = append(m.toDelete, unit) // Its job has ended, or this agent has a new key.
 			continue
 		}
 		if m.own[unit] == nil {
-			m.own[unit] = &saved{shard: jobs.ShardID{Job: n.Job, Shard: job.Manifest.ShardOf(job.Manifest.BundleOf(n.Unit))}}
+			m.own[unit] = &saved{} // OpenShard sets its shard.
 		}
 		m.own[unit].notes = append(m.own[unit].notes, n)
 	}
@@ -143,8 +143,11 @@ func (m *Manager) Load() {
 // Step starts the announcements and deletions that are due.
 func (m *Manager) Step(now time.Time) {
 	for unit, own := range m.own {
+		switch s := m.shards[own.shard]; {
+		case s == nil && !m.o.Store.MayReturn(unit.Job) && !m.o.Store.IsRunnable(unit.Job):
+			m.Delete(unit)
 		// No steward hears of superseded checkpoints, so none would ever say that their unit is closed.
-		if s := m.shards[own.shard]; own.superseded && s != nil && !s.Leases.Has(s.Job.Manifest.BundleOf(unit.Unit)) {
+		case s != nil && own.superseded && !s.Leases.Has(s.Job.Manifest.BundleOf(unit.Unit)):
 			m.Delete(unit)
 		}
 	}
@@ -158,14 +161,23 @@ func (m *Manager) CancelTransfers() { m.cancelTransfers() }
 // OpenShard registers a shard. If there are checkpoints from before a restart, its steward gets them soon.
 func (m *Manager) OpenShard(s *Shard, now time.Time) {
 	m.shards[s.ID] = s
+	for unit, own := range m.own {
+		if job := s.Job.Manifest; unit.Job == s.ID.Job {
+			own.shard, own.announced = jobs.ShardID{Job: unit.Job, Shard: job.ShardOf(job.BundleOf(unit.Unit))}, nil
+		}
+	}
 	if len(m.unannounced(s, jobs.AgentID{}, now)) > 0 {
 		s.Link.MarkChanged()
 	}
 }
 
-// CloseShard deletes the checkpoints of a shard whose job has ended.
+// CloseShard deletes the checkpoints of a shard whose job has ended. If it has only expired, Step deletes them once that is
+// certain.
 func (m *Manager) CloseShard(s *Shard) {
 	delete(m.shards, s.ID)
+	if m.o.Store.MayReturn(s.ID.Job) {
+		return
+	}
 	for unit, own := range m.own {
 		if own.shard == s.ID {
 			m.Delete(unit)

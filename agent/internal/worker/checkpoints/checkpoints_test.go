@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"idlegrid/agent/executor"
@@ -230,4 +231,35 @@ func TestDeletionIsRetriedAfterAFullDisk(t *testing.T) {
 	if f.o.Loop.Drain(); !slices.Equal(f.unitsOnDisk(), []uint64{4}) {
 		t.Errorf("references of %v are left, expected only the new one of unit 4", f.unitsOnDisk())
 	}
+}
+
+func TestCheckpointsOutliveAnExpiryUntilItIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		sv := f.NewSaver(f.shard, f.unit)
+		sv.save(f.checkpoint(1, 10))
+		f.o.Loop.Drain()
+		sv.Close()
+		time.Sleep(55 * 24 * time.Hour)
+		f.CloseShard(f.shard)
+		restarted := New(f.o)
+		restarted.Load()
+		runFor := func(d time.Duration, managers ...*Manager) {
+			for range d / records.SweepEvery {
+				time.Sleep(records.SweepEvery)
+				_, _, err := f.agent.Store.Sweep(time.Now())
+				f.agent.Must(err)
+				for _, m := range managers {
+					m.Step(time.Now())
+				}
+				f.o.Loop.Drain()
+			}
+		}
+		if runFor(23*time.Hour, f.Manager, restarted); len(f.unitsOnDisk()) != 1 {
+			t.Error("the checkpoint is deleted although the date may be wrong")
+		}
+		if runFor(3*time.Hour, restarted); len(f.unitsOnDisk()) != 0 {
+			t.Error("the checkpoint of an expired job stays")
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"os"
 	"testing"
+	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
@@ -83,4 +84,22 @@ func (g *Grid) Agent() *identity.Identity {
 func (g *Grid) Role(role peer.Role, owner string) *identity.Identity {
 	g.t.Helper()
 	return g.Identity(identity.Grant{Role: role, Owner: owner})
+}
+
+// Postdate returns an identity with the certificate that the authority would issue if its clock were so far ahead.
+func Postdate(t testing.TB, a *identity.Authority, id *identity.Identity, by time.Duration) *identity.Identity {
+	t.Helper()
+	request, err := identity.Request(id.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	who, ahead := id.Caller(), a.WithClock(func() time.Time { return time.Now().Add(by) })
+	chain, err := ahead.Issue(request, identity.Grant{Role: who.Role, Class: who.Class, Owner: who.Owner}, identity.CertificateLife)
+	if err == nil {
+		id, err = identity.New(id.Key, chain, id.Root)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return id
 }

@@ -231,10 +231,11 @@ func (g *Client) relayFor(address string) grpc.ClientConnInterface {
 	return conn
 }
 
-// renewExpired renews a certificate that has expired, for example during a long holiday. Only the coordinator accepts one.
+// renewExpired renews a certificate that has expired, for example during a long holiday, or that has not begun because a clock
+// was ahead when it was made. Only the coordinator accepts one.
 func (g *Client) renewExpired(ctx context.Context) error {
-	ended := g.Identity().Caller().NotAfter
-	if time.Now().Before(ended) {
+	old := g.Identity().Caller()
+	if old.ValidAt(time.Now()) {
 		return nil
 	}
 	var id *identity.Identity
@@ -252,7 +253,11 @@ func (g *Client) renewExpired(ctx context.Context) error {
 		return g.explainRefusal(err)
 	}
 	if err != nil {
-		return jobs.WithHint(fmt.Errorf("the certificate of this login ended at %s, and cannot be renewed now: %w", wording.Minute(ended), err),
+		problem := "ended at " + wording.Minute(old.NotAfter)
+		if time.Now().Before(old.NotBefore) {
+			problem = "is not valid before " + wording.Minute(old.NotBefore)
+		}
+		return jobs.WithHint(fmt.Errorf("the certificate of this login %s, and cannot be renewed now: %w", problem, err),
 			"the coordinator renews it when it runs; submitted jobs keep running meanwhile")
 	}
 	g.id.Store(id)
@@ -261,7 +266,7 @@ func (g *Client) renewExpired(ctx context.Context) error {
 }
 
 // renewIfDue requests a new certificate when half of the current one's lifetime has passed. If the coordinator is
-// unavailable, the current one stays in use.
+// unavailable or its clock is ahead, the current one stays in use.
 func (g *Client) renewIfDue(ctx context.Context) {
 	if time.Now().Before(g.Identity().RenewAt()) || time.Since(g.renewed) < renewAgain {
 		return
@@ -269,7 +274,7 @@ func (g *Client) renewIfDue(ctx context.Context) {
 	g.renewed = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
-	if id, _, err := node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators); err == nil {
+	if id, _, err := node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators); err == nil && id.CheckClock(time.Now()) == nil {
 		g.id.Store(id)
 		_ = id.Save(g.config) // If the disk is full, the next client renews the old certificate again.
 	}
