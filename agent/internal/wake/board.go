@@ -35,6 +35,7 @@ var bucketNotices = []byte("notices") // agent ID → Envelope
 type Storage interface {
 	UpdateBucket(name []byte, change func(*bbolt.Bucket) error) error
 	ViewBucket(name []byte, read func(*bbolt.Bucket) error) error
+	ConfirmedTime(now time.Time) time.Time
 }
 
 // BoardOptions are the dependencies of a Board.
@@ -89,9 +90,10 @@ func OpenBoard(o BoardOptions) (*Board, error) {
 	})
 }
 
-// Save writes the changes since the last call, and deletes the notices of expired and revoked machines.
+// Save writes the changes since the last call, and deletes the notices of expired and revoked machines. A wrong date deletes none,
+// because a PC that sleeps cannot send its notice again.
 func (b *Board) Save() error {
-	revoked, now := b.o.Revocations(), time.Now()
+	revoked, now := b.o.Revocations(), b.o.Storage.ConfirmedTime(time.Now())
 	b.mu.Lock()
 	changed := map[jobs.AgentID]*Notice{}
 	for id, n := range b.notices {

@@ -214,6 +214,18 @@ func TestBoardIsSaved(t *testing.T) {
 		if len(reopened.notices) != 1 || !reflect.DeepEqual(reopened.of(kept.self).Content, kept.Own()) {
 			t.Errorf("after reopening: %v", reopened.notices)
 		}
+		time.Sleep(2 * identity.CertificateLife)
+		if must(0, b.Save()); b.of(kept.self) == nil || len(b.all()) > 0 {
+			t.Error("an expired notice must be unused, but stay while the date may be wrong")
+		}
+		for range 26 * time.Hour / records.SweepEvery {
+			time.Sleep(records.SweepEvery)
+			_, _, err := store.Sweep(time.Now())
+			must(0, err)
+		}
+		if must(0, b.Save()); b.of(kept.self) != nil {
+			t.Error("an expired notice stays")
+		}
 	})
 }
 

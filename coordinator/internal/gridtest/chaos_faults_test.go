@@ -46,6 +46,7 @@ func faults() []fault {
 		{"lost state", (*chaos).lostState},
 		{"lost copies", (*chaos).lostCopies},
 		{"wrong clock", (*chaos).wrongClock},
+		{"clock jump", (*chaos).clockJump},
 		{"wiped coordinator", (*chaos).wipedCoordinator},
 		{"lying steward", (*chaos).lyingSteward},
 		{"lying agent", (*chaos).lyingAgent},

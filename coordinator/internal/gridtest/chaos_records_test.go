@@ -19,9 +19,9 @@ import (
 const (
 	// keptPast is how long records outlive the expiry of their job (I9).
 	keptPast = 72 * time.Hour
-	// forgetTime is how long a peer takes to delete them that was off until then: it doubts its clock for an hour, and
-	// looks every ten minutes.
-	forgetTime = 80 * time.Minute
+	// forgetTime is how long a peer takes to delete them that was off until then: it confirms its clock in 25 hours, and
+	// sweeps every ten minutes.
+	forgetTime = 25*time.Hour + 20*time.Minute
 )
 
 // laterVersion gives the stewards of a job that runs what a peer of a later version would: a word of its submitter, of which
