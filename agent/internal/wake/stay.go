@@ -185,7 +185,7 @@ func Decide(f Facts, s Stay) (Action, Stay) {
 		return LeaveAlone, s
 	case !f.Away || s.othersWork(f):
 		return LeaveAlone, s
-	case f.Now.Before(s.retry.until):
+	case isPending(f.Now, s.retry.until, s.retry.pause):
 		return AwaitSleep, s
 	}
 	s.retry.start(f.Now, minRetry, maxRetry)
@@ -235,7 +235,7 @@ func (s *Stay) waitUntilFree(f Facts) {
 		s.extend(f.Now, stayAfterWaiting)
 	case f.Offering && !s.othersWork(f):
 		s.busy = retryTimer{}
-	case f.Now.Before(s.busy.until): // A recent wait was in vain.
+	case isPending(f.Now, s.busy.until, s.busy.pause): // A recent wait was in vain.
 	case f.Now.Sub(s.usedAt) < timeout:
 		s.extend(f.Now, stayAfterWaiting)
 	case !s.handedOver:

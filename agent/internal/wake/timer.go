@@ -58,7 +58,7 @@ func NextTimer(t Turn, windows Windows, spacing time.Duration, last, now time.Ti
 	subnetOffset := spacing / 1024 * time.Duration(crc32.ChecksumIEEE([]byte(t.Subnet.String()))%1024)
 	offset := period/time.Duration(t.Of)*time.Duration(t.Rank) + subnetOffset
 	earliest := now.Add(spacing / 10) // A timer that fires while the PC is still suspending would be lost.
-	if afterLast := last.Add(spacing * minTurns); afterLast.After(earliest) {
+	if afterLast := last.Add(spacing * minTurns); isPending(earliest, afterLast, spacing*minTurns) {
 		earliest = afterLast
 	}
 	for at := earliest.Add(-offset).Truncate(period).Add(offset); at.Sub(now) < timerHorizon; at = at.Add(period) {

@@ -62,3 +62,9 @@ func TestCausedResume(t *testing.T) {
 		}
 	}
 }
+
+func TestATimerUnderAWrongDateDelaysNoOther(t *testing.T) {
+	if next := NextTimer(Turn{Of: 1}, always, 0, evening.AddDate(0, 0, 55), evening); next.IsZero() || next.Sub(evening) > 2*time.Hour {
+		t.Errorf("at %s, the next timer is at %s", evening, next)
+	}
+}

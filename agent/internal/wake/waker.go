@@ -29,6 +29,8 @@ const (
 	greetTimeout = 2 * time.Second
 	// startTime is how long a PC that has answered may need to take units or to deliver its reports.
 	startTime = 45 * time.Second
+	// maxComing is how long a PC counts as on its way after it was chosen.
+	maxComing = answerTimeout + startTime
 	// maxStartDelay bounds how long a PC counts as coming while it waits for its owner to count as away.
 	maxStartDelay = 20 * time.Minute
 	// A PC that does not answer is left alone for minBackoff, and twice as long after each further attempt.
@@ -83,6 +85,12 @@ type history struct {
 // wallClock is the clock of a history, which must outlast this machine's own sleep. The monotonic clock stops during sleep.
 func wallClock() time.Time { return time.Now().Round(0) }
 
+// isPending reports whether a pause on the wall clock still runs. If its end is much further away than its length allows, the clock
+// was set back, and the pause is over.
+func isPending(now, until time.Time, longest time.Duration) bool {
+	return now.Before(until) && until.Sub(now) <= 2*longest
+}
+
 // NewWaker returns a waker. It sends packets for other peers at once, and wakes PCs itself while Run runs.
 func NewWaker(o WakerOptions) *Waker {
 	return &Waker{o: o, relay: newRelay(o.LAN, o.Forwarded), queued: make(chan struct{}, 1), history: map[jobs.AgentID]*history{}}
@@ -104,7 +112,7 @@ func (w *Waker) Wake(need Need) (coming int) {
 			h = &history{futile: map[jobs.JobID]time.Time{}}
 			w.history[c.PC.Agent] = h
 		}
-		h.pc, h.comingUntil = c.PC, s.Now.Add(answerTimeout+startTime)
+		h.pc, h.comingUntil = c.PC, s.Now.Add(maxComing)
 		if need.Purpose == RunUnits {
 			h.futile[need.Job] = s.Now.Add(futileBackoff)
 		}
@@ -117,7 +125,7 @@ func (w *Waker) Wake(need Need) (coming int) {
 		}
 	}
 	for _, h := range w.history {
-		if _, hasData := h.pc.byJob[KeyOf(need.Job)]; hasData && s.Now.Before(h.comingUntil) {
+		if _, hasData := h.pc.byJob[KeyOf(need.Job)]; hasData && isPending(s.Now, h.comingUntil, maxComing) {
 			coming++
 		}
 	}
@@ -146,18 +154,18 @@ func (w *Waker) situation() Situation {
 
 // recall adds the earlier calls to a situation. The caller holds the lock.
 func (w *Waker) recall(need Need, s *Situation) {
-	s.Awaited = s.Now.Before(w.awaitedUntil)
+	s.Awaited = isPending(s.Now, w.awaitedUntil, startTime)
 	for i, n := range s.Notices {
 		h := w.history[n.Agent]
 		if h == nil {
 			continue
 		}
 		maps.DeleteFunc(h.futile, func(job jobs.JobID, until time.Time) bool {
-			return !s.Now.Before(until) || job == need.Job && slices.Contains(need.Work.Lessees, n.Agent)
+			return !isPending(s.Now, until, futileBackoff) || job == need.Job && slices.Contains(need.Work.Lessees, n.Agent)
 		})
 		_, futile := h.futile[need.Job]
-		s.Skipped[n.Agent] = s.Skipped[n.Agent] || s.Now.Before(h.skipUntil) || futile && need.Purpose == RunUnits
-		if s.Now.Before(h.comingUntil) {
+		s.Skipped[n.Agent] = s.Skipped[n.Agent] || isPending(s.Now, h.skipUntil, maxBackoff) || futile && need.Purpose == RunUnits
+		if isPending(s.Now, h.comingUntil, maxComing) {
 			s.Coming[n.Agent], s.Notices[i] = true, h.pc // Its next notice may lack its frozen units or its cores.
 		}
 	}
@@ -168,7 +176,7 @@ func (w *Waker) Busy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, h := range w.history {
-		if wallClock().Before(h.comingUntil) {
+		if isPending(wallClock(), h.comingUntil, maxComing) {
 			return true
 		}
 	}
@@ -337,7 +345,7 @@ func (w *Waker) Greet(ctx context.Context, req *gridv1.GreetRequest) (*gridv1.Gr
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// The caller counts in the same way: from the first reply (see remember), and from each reply with waiting set (see awaitStart).
-	if now := wallClock(); waiting || now.After(w.awaitedUntil) {
+	if now := wallClock(); waiting || !isPending(now, w.awaitedUntil, startTime) {
 		w.awaitedUntil = now.Add(startTime)
 	}
 	return &gridv1.GreetReply{Waiting: waiting}, nil

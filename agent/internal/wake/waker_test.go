@@ -146,6 +146,16 @@ func TestWakerBacksOffFromAPCThatDoesNotAnswer(t *testing.T) {
 	})
 }
 
+func TestWakerIgnoresPausesFromAWrongDate(t *testing.T) {
+	whileCalling(t, func(_ *pool, c *calling) {
+		ahead := wallClock().AddDate(0, 0, 5)
+		c.history[c.pc.self] = &history{pc: c.pc.of(c.pc.self), comingUntil: ahead, skipUntil: ahead, futile: map[jobs.JobID]time.Time{testJob: ahead}}
+		if c.Busy() || len(c.want(5*time.Minute)) != 1 {
+			t.Errorf("the PC is not woken: %d packets", c.lan.count())
+		}
+	})
+}
+
 func TestWakerRepeatsAWakeOnlyIfItWasUseful(t *testing.T) {
 	for tookUnit, want := range map[bool]int{false: 1, true: 2} {
 		whileCalling(t, func(_ *pool, c *calling) {

@@ -78,10 +78,15 @@ func TestClockJumps(t *testing.T) {
 	testenv.Nightly(t) // It builds the standard library again.
 	const day = 24 * time.Hour
 	g, setClocks := shiftedGrid(t, shiftedPrograms(t))
-	job := g.job("jumping", 60, 200e6, "")
+	job := g.job("jumping", 120, 200e6, "")
 	g.must("gridctl", "run", job, "-d", "local")
 	id := g.submit(job)
 	g.until("a unit is finished", func() bool { return g.hasRun(g.agents[0], id) })
+
+	setClocks(3 * time.Hour) // The job keeps running.
+	time.Sleep(6 * time.Second)
+	setClocks(0)
+	time.Sleep(6 * time.Second)
 
 	setClocks(55 * day)
 	g.awaitCertificates(55 * day)
