@@ -141,7 +141,7 @@ func (g *Gossip) reprobeExcluded() {
 		case <-g.excluded:
 			pause = 0
 		case <-due:
-			excluded := g.silence.filter(g.roster.members(time.Now()), func(_, excluded bool) bool { return excluded })
+			excluded := g.silence.filter(g.roster.members(g.opts.now()), func(_, excluded bool) bool { return excluded })
 			if len(g.Probe(g.ctx, excluded, func(silent []peer.Member) bool { return len(silent) == 0 })) == 0 {
 				continue
 			}
