@@ -601,7 +601,7 @@ func TestRoomIsMade(t *testing.T) {
 }
 
 // TestDeadJobsMakeRoom: a program that a live job needs takes the place of those of jobs that were cancelled, at once, and of
-// those that have expired, whoever asked this peer to keep them. The coordinator does that too.
+// those that have expired for certain, whoever asked this peer to keep them. The coordinator does that too.
 func TestDeadJobsMakeRoom(t *testing.T) {
 	testenv.Slow(t)
 	for _, role := range []peer.Role{peer.Agent, peer.Coordinator} {
@@ -644,6 +644,8 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 				p.must(put(live, "1"))
 				refused("with one cancelled and replaced", "2")
 				time.Sleep(2*time.Hour + 30*time.Minute)
+				refused("while the date may be wrong", "2")
+				time.Sleep(25 * time.Hour)
 				p.must(put(live, "2"))
 				refused("with both live again", "3")
 			})
