@@ -105,7 +105,7 @@ func (c *chaos) checkResumed() {
 }
 
 // released waits until nobody would tell a steward of a checkpoint: no unit is open. Parts stay for 120 h with holders who
-// were off when they were let go of.
+// were off when they were let go of. An expired job keeps its checkpoints until the date is confirmed.
 func (c *chaos) released() {
 	for begun := time.Now(); ; time.Sleep(5 * time.Second) {
 		n := 0
@@ -114,7 +114,7 @@ func (c *chaos) released() {
 			if err != nil {
 				c.t.Fatal(err)
 			}
-			n += len(notes)
+			n += len(slices.DeleteFunc(notes, func(note *records.Note) bool { return m.Node().Store.MayReturn(note.Job) }))
 		}
 		if n == 0 {
 			c.t.Logf("no checkpoint is noted %s after the work is done; %d parts are kept", time.Since(begun), checkpoints(c.t, c.Grid))
