@@ -49,7 +49,7 @@ func (n *Node) keepCheckingStewards(ctx context.Context) {
 		g := n.gossip.Load()
 		check := newStewardCheck(n.ID(), n.stewardChecks.take(), n.Members())
 		silent := g.Probe(ctx, check.probed, func(silent []peer.Member) bool { return !check.lacksStewards(silent) })
-		if check.lacksStewards(silent) && len(silent) < len(check.probed) { // If no peer answers, the fault is most likely here.
+		if check.lacksStewards(silent) && len(silent) < len(check.probed) { // If no agent answers, the fault is most likely here.
 			n.log.Info("most stewards of a job do not answer; turning to the next agents", "probed", len(check.probed), "silent", len(silent))
 			g.Exclude(silent)
 		}
@@ -59,7 +59,7 @@ func (n *Node) keepCheckingStewards(ctx context.Context) {
 // stewardCheck is one probe of the stewards of some shards.
 type stewardCheck struct {
 	stewards [][]peer.Member // by shard
-	probed   []peer.Member   // the shards' candidates and the coordinator, without this peer
+	probed   []peer.Member   // the shards' candidates, without this peer
 }
 
 func newStewardCheck(self jobs.AgentID, shards []jobs.ShardID, members []peer.Member) (c stewardCheck) {
@@ -71,7 +71,7 @@ func newStewardCheck(self jobs.AgentID, shards []jobs.ShardID, members []peer.Me
 			isCandidate[m.ID] = true
 		}
 	}
-	c.probed = slices.DeleteFunc(members, func(m peer.Member) bool { return m.ID == self || !isCandidate[m.ID] && m.Role != peer.Coordinator })
+	c.probed = slices.DeleteFunc(members, func(m peer.Member) bool { return m.ID == self || !isCandidate[m.ID] })
 	return c
 }
 

@@ -17,7 +17,7 @@ func TestStewardCheck(t *testing.T) {
 	ranked := peer.StewardCandidates(shard, members, probedCandidates)
 	self := ranked[5]
 	check := newStewardCheck(self.ID, []jobs.ShardID{shard}, slices.Clone(members))
-	if len(check.probed) != probedCandidates || !slices.Contains(check.probed, coordinator) || slices.Contains(check.probed, self) {
+	if len(check.probed) != probedCandidates-1 || slices.Contains(check.probed, coordinator) || slices.Contains(check.probed, self) {
 		t.Errorf("probed: %v", check.probed)
 	}
 	for name, c := range map[string]struct {
