@@ -71,12 +71,12 @@ func (a Accept) Caller(state tls.ConnectionState, root []byte) (Caller, error) {
 	if err != nil {
 		return Caller{}, err
 	}
-	err = v.at(a.Time())
-	if a.Expired && err != nil {
-		v.caller.Expired = true
+	now := a.Time()
+	if a.Expired {
+		v.caller.Expired = !v.caller.ValidAt(now)
 		return v.caller, nil
 	}
-	return v.caller, err
+	return v.caller, v.at(now)
 }
 
 // chainOf returns what the peer showed. A root among it is harmless: only the grid's own is trusted.
