@@ -31,7 +31,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office large-office fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days week nightly soak clean
+.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office large-office pool fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days week nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -299,10 +299,15 @@ large-office: ## simulate a busy office of OFFICE_PCS eight-core PCs (needs 4 Gi
 	TEST_SUITE=nightly OFFICE_PCS=$(or $(OFFICE_PCS),175) GOMEMLIMIT=$(or $(GOMEMLIMIT),3500MiB) TMPDIR=$$(deploy/tools/scratch.sh) \
 		$(GO) test -count 1 -v -timeout 60m -run '^TestLargeOffice$$' $(SIMULATIONS)
 
+pool: ## take POOL_AGENTS real agents through a day of faults (root; iproute2, strace); RUN selects a part, such as OfAPool/power
+	@[ "$$(id -u)" = 0 ] || { echo "make pool needs root, to create network namespaces" >&2; exit 1; }
+	TEST_SUITE=nightly POOL_AGENTS=$(or $(POOL_AGENTS),50) TMPDIR=$$(deploy/tools/scratch.sh) \
+		$(GO) test -count 1 -v -timeout 90m -run '^TestBadDay$(RUN)' $(E2E)
+
 nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	TEST_SUITE=nightly $(MAKE) api
-	$(MAKE) large-office microbench cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
+	$(MAKE) large-office pool microbench cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
 	$(MAKE) -j2 race-office fuzz days week FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.

@@ -216,9 +216,7 @@ func (g *grid) spawn(cmd *exec.Cmd) {
 		g.t.Fatal(err)
 	}
 	g.t.Cleanup(func() {
-		if err := cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			g.t.Error(err)
-		}
+		g.killProcess(cmd.Process)
 		_ = cmd.Wait() // a process that was killed always gives an error
 	})
 }

@@ -179,18 +179,25 @@ func (g *grid) run(name string, args ...string) output {
 	return g.runIn(g.dir, name, args...)
 }
 
-func (g *grid) runIn(dir, name string, args ...string) output {
+// command prepares one of the programs to run in a folder, on the submitter's host.
+func (g *grid) command(dir, name string, args ...string) *exec.Cmd {
 	g.t.Helper()
 	cmd := exec.CommandContext(g.ctx, g.program(name), args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if g.on != nil {
 		if err := g.on(cmd); err != nil {
 			g.t.Fatal(err)
 		}
 	}
+	return cmd
+}
+
+func (g *grid) runIn(dir, name string, args ...string) output {
+	g.t.Helper()
+	cmd := g.command(dir, name, args...)
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	if g.ctx.Err() != nil {
 		g.t.Fatalf("%s %v: the test's time is up\n%s", name, args, stderr.String())
@@ -335,10 +342,15 @@ func (d *daemon) kill() {
 	if d.cmd == nil {
 		return
 	}
-	if err := d.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		d.g.t.Error(err)
-	}
+	d.g.killProcess(d.cmd.Process)
 	<-d.ended
+}
+
+// killProcess kills a process unless it has ended.
+func (g *grid) killProcess(process *os.Process) {
+	if err := process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		g.t.Error(err)
+	}
 }
 
 // hasEnded reports whether the process that was launched last has ended.

@@ -62,18 +62,24 @@ func (l *lan) newGrid(timeout time.Duration) (*grid, *lanHost) {
 	l.t.Helper()
 	g, server := emptyGrid(l.t, timeout), l.addHost(homeSubnet)
 	g.needSandbox()
-	g.on, g.coordinator.on = server.command, server.command
+	g.submitFrom(server)
+	g.coordinator.on = server.command
+	g.coordinator.flags = []string{"--listen", server.addr.String() + ":4780"}
+	g.coordinator.start()
+	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
+	return g, server
+}
+
+// submitFrom moves the submitter's commands and the test's own connections to a host.
+func (g *grid) submitFrom(h *lanHost) {
+	g.on = h.command
 	g.dial = func(ctx context.Context, address string) (conn net.Conn, err error) {
-		err = inNamespace(server.netns, func() error {
+		err = inNamespace(h.netns, func() error {
 			conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
 			return err
 		})
 		return conn, err
 	}
-	g.coordinator.flags = []string{"--listen", server.addr.String() + ":4780"}
-	g.coordinator.start()
-	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
-	return g, server
 }
 
 func (l *lan) must(err error) {

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/peer"
-	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 )
 
@@ -43,9 +41,7 @@ func TestOutageLeavesOneRunOfEachUnit(t *testing.T) {
 
 // outagePool is a pool with default leases, in which a job occupies half of the slots.
 type outagePool struct {
-	*grid
-	lan       *lan
-	hosts     map[string]*lanHost // by the agent's name
+	*lanPool
 	job       steadyJob
 	outageEnd time.Time
 }
@@ -53,13 +49,9 @@ type outagePool struct {
 // newOutagePool starts an agent from each folder of programs, and the job.
 func newOutagePool(t *testing.T, versions ...string) *outagePool {
 	t.Helper()
-	p := &outagePool{lan: newLAN(t), hosts: map[string]*lanHost{}}
-	p.grid, _ = p.lan.newGrid(10 * time.Minute)
-	for _, p.programs = range versions {
-		h := p.lan.addHost(homeSubnet)
-		a := p.joinAgent(always, "--cores", "2", "--native", "--listen", h.addr.String()+":4781")
-		a.on, a.executable, p.hosts[a.name] = h.command, p.program("gridagent"), h
-		a.start()
+	p := &outagePool{lanPool: newLANPool(t, 10*time.Minute)}
+	for _, programs := range versions {
+		p.joinHost(programs, 2).start()
 	}
 	p.awaitEligible(len(versions))
 	p.job = p.startSteadyJob(len(versions), outageLength+outageRecovery+time.Minute)
@@ -70,7 +62,7 @@ func newOutagePool(t *testing.T, versions ...string) *outagePool {
 // before the outage ends, and restarts it afterwards. It returns the first runs, except those that died with the steward.
 func (p *outagePool) disrupt() (furthest []unitRun) {
 	p.t.Helper()
-	steward := p.agent(peer.Stewards(jobs.ShardID{Job: p.job.id}, p.members(p.coordinator))[0].ID)
+	steward := p.stewardsOf(p.job.id)[0]
 	furthest = slices.DeleteFunc(p.job.runs(), func(r unitRun) bool { return r.agent == steward.name })
 	cutOff := []string{furthest[0].agent, furthest[len(furthest)-1].agent}
 	p.t.Logf("the steward is %s; cutting off %v", steward.name, cutOff)

@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -33,10 +31,9 @@ func (g *grid) putConversion(folder string, units int) []string {
 // killGridctl starts a command, and kills it when its job is submitted and wait has returned. It returns the standard output.
 func (g *grid) killGridctl(folder string, args []string, wait func()) string {
 	g.t.Helper()
-	cmd := exec.CommandContext(g.ctx, g.program("gridctl"), args...)
+	cmd := g.command(g.path(folder), "gridctl", args...)
 	var stdout strings.Builder
-	cmd.Dir, cmd.Stdout = g.path(folder), &stdout
-	cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
+	cmd.Stdout = &stdout
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		g.t.Fatal(err)

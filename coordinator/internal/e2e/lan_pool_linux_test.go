@@ -1,0 +1,90 @@
+package e2e_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+)
+
+// lanPool is a grid with default timeouts, in which the coordinator, the submitter and each agent have a host of their own. The
+// agents are always-on, so that the test machine's load does not stop them.
+type lanPool struct {
+	*grid
+	lan   *lan
+	hosts map[string]*lanHost // by the daemon's name
+}
+
+// newLANPool starts a pool without agents.
+func newLANPool(t *testing.T, timeout time.Duration) *lanPool {
+	t.Helper()
+	l := newLAN(t)
+	g, server := l.newGrid(timeout)
+	g.submitFrom(l.addHost(homeSubnet))
+	return &lanPool{grid: g, lan: l, hosts: map[string]*lanHost{g.coordinator.name: server}}
+}
+
+// joinHost enrols an agent on a new host, but does not start it. programs is the folder of a release, or empty for this tree.
+func (p *lanPool) joinHost(programs string, cores int) *daemon {
+	p.t.Helper()
+	p.programs = programs
+	defer func() { p.programs = "" }()
+	h := p.lan.addHost(homeSubnet)
+	a := p.joinAgent(always, "--cores", strconv.Itoa(cores), "--native", "--listen", h.addr.String()+":4781")
+	a.on, a.executable, p.hosts[a.name] = h.command, p.program("gridagent"), h
+	return a
+}
+
+// startAgents starts one-core agents, which use the folders of programs in turn.
+func (p *lanPool) startAgents(count int, versions ...string) {
+	p.t.Helper()
+	for i := range count {
+		p.joinHost(versions[i%len(versions)], 1).start()
+	}
+	p.awaitEligible(len(p.agents))
+}
+
+// subtest runs a part of a test on the pool.
+func (p *lanPool) subtest(name string, part func()) {
+	parent := p.lan.t
+	defer func() { p.t, p.lan.t = parent, parent }()
+	parent.Run(name, func(t *testing.T) {
+		p.t, p.lan.t = t, t
+		part()
+	})
+}
+
+// stewardsOf returns the stewards of a job's first shard, in their order.
+func (p *lanPool) stewardsOf(job jobs.JobID) (stewards []*daemon) {
+	p.t.Helper()
+	for _, m := range peer.Stewards(jobs.ShardID{Job: job}, p.members(p.coordinator)) {
+		stewards = append(stewards, p.agent(m.ID))
+	}
+	if len(stewards) != peer.Copies {
+		p.t.Fatalf("the coordinator's members give %d stewards", len(stewards))
+	}
+	return stewards
+}
+
+// cutPower kills daemons. It disconnects them first, so that their peers get no answer instead of a refusal.
+func (p *lanPool) cutPower(daemons ...*daemon) {
+	p.t.Helper()
+	for _, d := range daemons {
+		p.lan.setCut(p.hosts[d.name], true)
+	}
+	for _, d := range daemons {
+		d.kill()
+	}
+}
+
+// restorePower restarts daemons, and waits until every peer sees all agents.
+func (p *lanPool) restorePower(daemons ...*daemon) {
+	p.t.Helper()
+	for _, d := range daemons {
+		p.lan.setCut(p.hosts[d.name], false)
+		d.start()
+	}
+	p.awaitEligible(len(p.agents))
+}
