@@ -69,7 +69,7 @@ func (d *daemon) hangSyncs() (release func()) {
 	const calls = "fsync,fdatasync,syncfs"
 	pid, trace := d.cmd.Process.Pid, d.g.path(d.name+".strace")
 	strace := exec.Command("strace", "--attach", strconv.Itoa(pid), "--follow-forks", "--detach-on", "execve", "--output", trace,
-		"--trace", calls, "--inject", calls+":delay_enter=3600s")
+		"--quiet=attach", "--trace", calls, "--inject", calls+":delay_enter=3600s")
 	strace.Stderr = d.g.t.Output()
 	d.g.spawn(strace)
 	d.g.until("a sync of "+d.name+" hangs", func() bool { return strings.Contains(d.g.readProc(trace), "sync") })

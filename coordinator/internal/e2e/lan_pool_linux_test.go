@@ -46,14 +46,17 @@ func (p *lanPool) startAgents(count int, versions ...string) {
 	p.awaitEligible(len(p.agents))
 }
 
-// subtest runs a part of a test on the pool.
+// subtest runs a part of a test on the pool. A failure ends the whole test, because it may leave PCs switched off.
 func (p *lanPool) subtest(name string, part func()) {
 	parent := p.lan.t
 	defer func() { p.t, p.lan.t = parent, parent }()
-	parent.Run(name, func(t *testing.T) {
+	passed := parent.Run(name, func(t *testing.T) {
 		p.t, p.lan.t = t, t
 		part()
 	})
+	if !passed {
+		parent.FailNow()
+	}
 }
 
 // stewardsOf returns the stewards of a job's first shard, in their order.
