@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"os"
 	"slices"
 	"strconv"
@@ -19,16 +20,15 @@ const (
 	// The smallest pool keeps agents of both versions in a power cut. The largest fills most of a subnet.
 	smallestPool, largestPool = 10, 240
 	dayUnitTime               = 30 * time.Second
-	// idleSettling lets gossip finish spreading the joins.
-	idleSettling = 2 * time.Minute
-	// idleWindow is memberlist's interval between exchanges of the whole member list, with 33 to 64 members.
-	idleWindow = 2 * time.Minute
+	// idleSettling is how long after the joins the traffic becomes steady. Until then, it is a sixth higher or more.
+	idleSettling = 330 * time.Second
 )
 
 // TestBadDayOfAPool takes a pool of real agents through a day, and prints the figures of deploy/docs/benchmarks.md. It checks the
-// results, but not the figures. It is not parallel, so that no other test disturbs them.
+// results, but not the figures. The other tests of make pool run while this pool settles.
 func TestBadDayOfAPool(t *testing.T) {
 	testenv.Nightly(t)
+	t.Parallel()
 	size := poolSize(t)
 	p, f := newLANPool(t, time.Hour), &figures{}
 	p.startAgents(size, "")
@@ -88,17 +88,20 @@ func (p *lanPool) measureIdle(f *figures) {
 		}
 		return sum
 	}
+	// Traffic comes in bursts, so the window is one of memberlist's intervals between exchanges of the whole member list. That is a
+	// minute up to 32 members, and another for each doubling.
+	window := time.Duration(max(1, bits.Len(uint(len(p.agents)))-4)) * time.Minute
 	p.wait(idleSettling)
 	cpu, sent := totalCPU(), p.bytesSentOnLAN()
-	p.wait(idleWindow)
+	p.wait(window)
 	cpu, sent = totalCPU()-cpu, p.bytesSentOnLAN()-sent
 	memoryKiB := 0
 	for _, a := range p.agents {
 		memoryKiB += p.memory(a.cmd.Process.Pid, "Rss:")
 	}
 	agents := float64(len(p.agents))
-	f.add(fmt.Sprintf("An idle agent among %d: share of one core", len(p.agents)), "%.2f %%", 100*cpu.Seconds()/idleWindow.Seconds()/agents)
-	f.add("The same: bytes sent a second, with packet headers", "%.0f", float64(sent)/idleWindow.Seconds()/agents)
+	f.add(fmt.Sprintf("An idle agent among %d: share of one core", len(p.agents)), "%.2f %%", 100*cpu.Seconds()/window.Seconds()/agents)
+	f.add("The same: bytes sent a second, with packet headers", "%.0f", float64(sent)/window.Seconds()/agents)
 	f.add("The same: memory", "%.0f MiB", float64(memoryKiB)/1024/agents)
 	p.awaitEligible(len(p.agents))
 }
