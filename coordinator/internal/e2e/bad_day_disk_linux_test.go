@@ -49,8 +49,8 @@ func TestBadDayOfADisk(t *testing.T) {
 		t.Fatalf("gridctl nodes does not show that %s has given up its roles", steward.name)
 	}
 	f.add("The same: time until gridctl nodes names the PC", "%.0f s", noticed.Seconds())
-	if reason := p.agentStatus(steward).Draining; !strings.Contains(reason, steward.state) {
-		t.Errorf("the PC's status does not name its state folder: %q", reason)
+	if reason := p.agentStatus(steward).Draining; !strings.Contains(reason, "disk") {
+		t.Errorf("the PC's status does not blame its disk: %q", reason)
 	}
 
 	release()
