@@ -1,14 +1,11 @@
 package e2e_test
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"math/bits"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -54,7 +51,7 @@ func TestBadDayOfAMixedPool(t *testing.T) {
 	p.survivePowerCut(f)
 }
 
-// poolSize returns the requested number of agents. It skips the test if there is no request, or if the kernel cannot serve it.
+// poolSize returns the requested number of agents. It skips the test if there is no request.
 func poolSize(t *testing.T) int {
 	t.Helper()
 	text := os.Getenv(poolSizeVariable)
@@ -64,18 +61,6 @@ func poolSize(t *testing.T) int {
 	size, err := strconv.Atoi(text)
 	if err != nil || size < smallestPool || size > largestPool {
 		t.Fatalf("%s=%s: expected a number from %d to %d", poolSizeVariable, text, smallestPool, largestPool)
-	}
-	// All network namespaces share one limit on ARP entries, beyond which packets are dropped.
-	setting, err := os.ReadFile("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
-	if errors.Is(err, fs.ErrNotExist) { // A container does not show the limit.
-		return size
-	}
-	limit, parseErr := strconv.Atoi(strings.TrimSpace(string(setting)))
-	if err := errors.Join(err, parseErr); err != nil {
-		t.Fatal(err)
-	}
-	if need := 2 * size * size; limit < need {
-		t.Fatalf("%d agents need more ARP entries: sysctl net.ipv4.neigh.default.gc_thresh3=%d", size, need)
 	}
 	return size
 }

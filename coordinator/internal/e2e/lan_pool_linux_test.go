@@ -1,7 +1,9 @@
 package e2e_test
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,9 +34,21 @@ func (p *lanPool) joinHost(programs string, cores int) *daemon {
 	p.programs = programs
 	defer func() { p.programs = "" }()
 	h := p.lan.addHost(homeSubnet)
+	p.lan.addStaticNeighbours(h)
 	a := p.joinAgent(always, "--cores", strconv.Itoa(cores), "--native", "--listen", h.addr.String()+":4781")
 	a.on, a.executable, p.hosts[a.name] = h.command, p.program("gridagent"), h
 	return a
+}
+
+// addStaticNeighbours gives a host the hardware addresses of all possible hosts in homeSubnet. All namespaces share the kernel's limit
+// on learned ARP entries, which is by default too low for a pool of 50.
+func (l *lan) addStaticNeighbours(h *lanHost) {
+	l.t.Helper()
+	var commands []string
+	for number := byte(firstHostNumber); number < 255; number++ {
+		commands = append(commands, fmt.Sprintf("neigh add 198.18.%d.%d lladdr %s dev %s", homeSubnet, number, macOf(homeSubnet, number), lanAdapter))
+	}
+	l.must(ipBatch(h.netns, strings.Join(commands, "\n")))
 }
 
 // startAgents starts one-core agents, which use the folders of programs in turn.

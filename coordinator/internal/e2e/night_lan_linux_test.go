@@ -25,6 +25,8 @@ const (
 	// The coordinator and the submitter are in homeSubnet.
 	homeSubnet = 1
 	farSubnet  = 2
+	// firstHostNumber is the last byte of the first host's address.
+	firstHostNumber = 11
 	// lanAdapter is each host's interface. The name must not exist outside, because /sys shows the test machine's interfaces.
 	lanAdapter = "officelan"
 )
@@ -103,16 +105,18 @@ func (l *lan) addNamespace(name string) {
 func (l *lan) addHost(subnet byte) *lanHost {
 	l.t.Helper()
 	l.hosts++
-	number := byte(10 + l.hosts)
+	number := byte(firstHostNumber - 1 + l.hosts)
 	h := &lanHost{
 		host: host{addr: netip.AddrFrom4([4]byte{198, 18, subnet, number}), netns: fmt.Sprintf("%s-%d", l.router, number)},
-		mac:  net.HardwareAddr{2, 0, 0, 0, subnet, number}, gateway: fmt.Sprintf("198.18.%d.1", subnet),
+		mac:  macOf(subnet, number), gateway: fmt.Sprintf("198.18.%d.1", subnet),
 	}
 	l.addNamespace(h.netns)
 	l.must(ipBatch(l.router, fmt.Sprintf("link add port%d up master br%d type veth peer name %s address %s netns %s", number, subnet, lanAdapter, h.mac, h.netns)))
 	l.must(h.connect())
 	return h
 }
+
+func macOf(subnet, number byte) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, subnet, number} }
 
 // setCut drops all of a host's traffic at the switch, or ends that. The host keeps its link and its address.
 func (l *lan) setCut(h *lanHost, cut bool) {
