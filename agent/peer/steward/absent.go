@@ -35,6 +35,20 @@ func (s *Steward) mayReturn(members []peer.Member, now time.Time) func(jobs.Agen
 	}
 }
 
+// noteIsolation records when a lender grants leases although it has not synced with two other stewards, and the pool has more agents.
+// That happens after a power cut, and on the first PC in the morning. The caller holds the lock.
+func (s *Steward) noteIsolation(l *lender, now time.Time) {
+	stewards := 1
+	for _, retryAt := range l.sync.calls {
+		if retryAt.IsZero() {
+			stewards++
+		}
+	}
+	if stewards < peer.Copies && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
+		l.isolatedAt = now
+	}
+}
+
 // absentAgents returns the agents that a job is open to and that cannot try it now: recent members that are offline, and online
 // PCs that offer no cores. The second kind matters in the morning, when PCs return together with their owners.
 func absentAgents(job *manifest.Manifest, members, recent []peer.Member) (absent []jobs.AgentID) {

@@ -66,7 +66,7 @@ func (l *lender) assessBlame(led *ledger.Ledger, ask Ask, now time.Time) *blame 
 	l.keepSuspicions(all, led, now)
 	l.doubt.update(counts.Accepted, len(all.failing()) > 0, l.onHold, now)
 	available := all[ask.Agent].proven() || l.anotherMaySucceed(all, ask.Agent, ask.Others, now)
-	awaitsAbsent := l.awaitsAbsentAgents(all, ask, now) || !available && all.worksElsewhere(ask.mayReturn)
+	awaitsAbsent := l.awaitsAbsentAgents(all, ask, now) || !available && all.suspectsLookBroken() && l.worksElsewhere(all, ask, now)
 	return &blame{
 		standings:    all,
 		awaitsAbsent: awaitsAbsent,
@@ -95,26 +95,28 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 	return l.doubt.awaits(now) && others(all.failing())
 }
 
-// worksElsewhere reports whether the suspect agents look broken, and the job has worked on another agent that may return. An agent on
-// which the program has worked looks broken only if it fails several different units, and no second such agent is suspect. Otherwise
-// the inputs are the likely cause. mayReturn may be nil, which means that every agent may.
-func (all standings) worksElsewhere(mayReturn func(jobs.AgentID) bool) bool {
+// suspectsLookBroken reports whether the suspect agents are a likelier cause of their failures than the units' inputs. An agent on which
+// the program has worked must have failed several different units, and no second such agent may be suspect.
+func (all standings) suspectsLookBroken() bool {
 	looksBroken, workedBefore := false, 0
 	for _, s := range all {
-		looksBroken = looksBroken || s.suspect && (!s.runsProgram || s.RecentUnits >= minSuspectStreak)
+		looksBroken = looksBroken || s.suspect && !s.exitsQuietly && (!s.runsProgram || s.RecentUnits >= minSuspectStreak)
 		if s.suspect && s.runsProgram && !s.faulty {
 			workedBefore++
 		}
 	}
-	if !looksBroken || workedBefore > 1 || len(all.failing()) >= conclusiveFailingAgents {
-		return false
-	}
+	return looksBroken && workedBefore <= 1 && len(all.failing()) < conclusiveFailingAgents
+}
+
+// worksElsewhere reports whether the job has worked on an agent that is not suspect and may return. A lender that was isolated lately
+// assumes so if the job has any success, because it may lack the other agents' reports.
+func (l *lender) worksElsewhere(all standings, ask Ask, now time.Time) bool {
 	for agent, s := range all {
-		if s.proven() && (mayReturn == nil || mayReturn(agent)) {
+		if s.proven() && (ask.mayReturn == nil || ask.mayReturn(agent)) {
 			return true
 		}
 	}
-	return false
+	return l.doubt.accepted > 0 && now.Sub(l.isolatedAt) < awaitReturnedAgents
 }
 
 // interruptedAgentMaySucceed reports whether the job has only failed on agents on which its program never worked, and ran much longer on

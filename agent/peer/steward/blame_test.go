@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 )
 
 // Agent 1 runs a unit and then offers no cores for hours. All other agents fail every unit.
@@ -97,6 +98,26 @@ func TestLonePCOnWhichTheJobHasWorked(t *testing.T) {
 				t.Errorf("after %s: %+v", maxDoubt, b.led.Counts(b.now))
 			}
 		})
+	}
+}
+
+func TestIsolatedStewardAssumesThatTheJobHasWorkedElsewhere(t *testing.T) {
+	b, pcs := newTable(t, 30, 1).withRetries(2), newPCs(changesAt(time.Minute, works(10*time.Second), failsAfter(time.Second)))
+	b.l.isolatedAt = b.now
+	if b.runAmong(awaitReturnedAgents-time.Minute, pcs, 0, false); b.led.Counts(b.now).Failed > 0 {
+		t.Errorf("during the wait: %+v", b.led.Counts(b.now))
+	}
+	if b.runAmong(10*time.Minute, pcs, 0, false); b.led.Counts(b.now).Open > 0 {
+		t.Errorf("after the wait: %+v", b.led.Counts(b.now))
+	}
+}
+
+func TestSeriesOfQuietExitsIsNoSignOfABrokenPC(t *testing.T) {
+	s := standing{History: ledger.History{Successes: 1, RecentFailures: 5, RecentUnits: 5}, suspect: true, runsProgram: true}
+	for _, s.exitsQuietly = range []bool{false, true} {
+		if got := (standings{agent(1): s}).suspectsLookBroken(); got == s.exitsQuietly {
+			t.Errorf("%+v looks broken: %t", s, got)
+		}
 	}
 }
 

@@ -124,6 +124,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 	defer s.mu.Unlock()
 	l := s.lender(job, at, now)
 	s.startSync(at, l, now)
+	s.noteIsolation(l, now)
 	if l.lastExchange.IsZero() { // Later, Watch does this.
 		s.updateOffline(at.shard, l, now)
 	}

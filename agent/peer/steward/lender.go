@@ -89,6 +89,7 @@ type lender struct {
 
 	onHold       bool // the job was held at the last exchange
 	lastExchange time.Time
+	isolatedAt   time.Time // see noteIsolation
 	sync         syncState
 	wake         wakeState
 

@@ -231,7 +231,9 @@ func (s *Steward) lender(job records.Job, at place, now time.Time) *lender {
 		l = newLender(job.Manifest, at.shard.Shard, now, s.o.Lease.TTL)
 		l.original = true
 		for _, m := range at.stewards {
-			l.sync.calls[m.ID] = time.Time{} // They have nothing to sync yet.
+			if m.ID != s.o.Self {
+				l.sync.calls[m.ID] = time.Time{} // They have nothing to sync yet.
+			}
 		}
 	} else {
 		l = newLender(job.Manifest, at.shard.Shard, now.Add(s.o.Lease.listen()), s.o.Lease.TTL)

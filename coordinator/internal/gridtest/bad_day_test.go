@@ -69,6 +69,35 @@ func TestPCThatBreaksWhileAloneFailsNoUnit(t *testing.T) {
 	}
 }
 
+// The PC that breaks has only its own reports when it becomes the job's steward.
+func TestPCThatBreaksAloneAfterAPowerCutFailsNoUnit(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 6, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(100)
+		time.Sleep(30 * time.Second)
+		cutPowerOfStewardsAndOthers(g, j, 5)
+		broken := g.On()[0]
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if u.On == broken {
+				return missingLibrary(u)
+			}
+			return gridtest.Takes(10 * time.Second)(u)
+		})
+		started := g.Started()
+		if time.Sleep(2 * time.Hour); g.Started() < started+3 {
+			t.Fatal("the broken PC has not taken the job over")
+		}
+		for _, m := range g.Agents {
+			if m != broken {
+				m.Start()
+			}
+		}
+		j.Await(10 * time.Minute)
+		j.Complete()
+	})
+}
+
 // Six of ten PCs lose power after the first round of units, among them all stewards of the job.
 func TestSurvivorsOfAPowerCutKeepWorking(t *testing.T) {
 	testenv.Slow(t)
