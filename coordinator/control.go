@@ -252,7 +252,7 @@ func (h health) onlyAsleep() bool {
 	return h.servers >= enrolledServers && h.reachable+h.offline >= 2
 }
 
-// machineProblems describes the machines that need approval, are replaced, absent or faulty, or cannot be woken.
+// machineProblems describes the machines that need approval, are replaced, absent or faulty, cannot write, or cannot be woken.
 func machineProblems(machines []*gridv1.EnrolledMachine, waiting []admission.WaitingKey, now time.Time) []string {
 	out := approvalProblems(waiting, machines)
 	machines = slices.DeleteFunc(slices.Clone(machines), func(m *gridv1.EnrolledMachine) bool { return isWaiting(m, waiting) })
@@ -275,6 +275,9 @@ func machineProblems(machines []*gridv1.EnrolledMachine, waiting []admission.Wai
 		out = append(out, fmt.Sprintf("%s off for more than %d days; to list them: gridcoordinator revoke --absent %[2]dd --dry-run",
 			program.Count(len(absent), "machine"), minAbsence/day))
 	}
+	list(where(func(m machine) bool { return why.DiskProblem(m) != "" }), "in all cannot write to their disks", func(m machine) {
+		out = append(out, why.DiskProblem(m))
+	})
 	list(why.Faulty(machines), "are faulty in all", func(m machine) {
 		for _, f := range m.GetEntry().GetFaults() {
 			out = append(out, why.DescribeFault(m, f))

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/why"
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -106,6 +108,19 @@ func TestStateOf(t *testing.T) {
 	} {
 		if got := stateOf(10, is.count, is.cancelled, is.sealed); got != want {
 			t.Errorf("got %s, expected %s", got, want)
+		}
+	}
+}
+
+func TestStatusNamesAMachineThatCannotWrite(t *testing.T) {
+	id := jobs.KeyID{0xab}
+	m := &gridv1.EnrolledMachine{Id: id[:], Entry: &gridv1.MachineEntry{Details: &gridv1.MachineDetails{
+		Host: "pc-7", Problems: []*gridv1.MachineProblem{{Kind: gridv1.ProblemKind_PROBLEM_KIND_DISK_ERROR}},
+	}}}
+	for _, m.On = range []bool{false, true} {
+		got := strings.Join(machineProblems([]*gridv1.EnrolledMachine{m}, nil, time.Now()), "\n")
+		if strings.HasPrefix(got, "pc-7 (ab000000) cannot write") != m.GetOn() {
+			t.Errorf("on: %t, got %q", m.GetOn(), got)
 		}
 	}
 }

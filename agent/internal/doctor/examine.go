@@ -66,7 +66,9 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	}
 	clockFinding := checkClock(dateErr, reply.GetClock())
 	free, _, diskErr := o.Free()
-	if text := reply.GetDiskError(); text != "" {
+	if text := reply.GetDiskError(); text == durable.ErrHung.Error() {
+		diskErr = durable.ErrHung
+	} else if text != "" {
 		diskErr = errors.New(text)
 	}
 	certificateFinding := checkCertificate(now, id.RenewAt(), id.Caller().NotAfter)
@@ -76,7 +78,7 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 			"check this PC's date, and let the agent run and ask for a new certificate; if it gets none, upgrade the coordinator")
 	}
 	if refusal := node.CheckRenewal(o.State); refusal != nil {
-		certificateFinding = certificate.finding(Fault, refusal.Error(), "ask the grid's operator; the agent keeps asking for the renewal")
+		certificateFinding = certificate.finding(Fault, refusal.Error(), "ask the grid's operator; afterwards start the agent again, unless it runs as a service")
 	}
 	findings := append([]*Finding{
 		clockFinding,

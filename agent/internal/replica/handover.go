@@ -98,7 +98,10 @@ func (h *Handover) remaining(ownCheckpoints map[jobs.UnitID]bool) []Set {
 	r := h.replicator
 	entries := r.Local.Entries()
 	sets := append(blobSets(entries, r.Policy), newestCheckpoints(entries, r.Self, ownCheckpoints)...)
-	return slices.DeleteFunc(sets, func(s Set) bool { return !r.Policy.Need(s.Claim, s.digest()).Any() || h.isPlaced(s) })
+	return slices.DeleteFunc(sets, func(s Set) bool {
+		// Peers accept no blob of an expired job, even if its replicas are still kept.
+		return r.Policy.Jobs.Runnable(s.Claim.Job) != nil || !r.Policy.Need(s.Claim, s.digest()).Any() || h.isPlaced(s)
+	})
 }
 
 func (h *Handover) isPlaced(s Set) bool {

@@ -21,7 +21,14 @@ type JobStates interface {
 }
 
 // Policy holds the rules of retention. It has no state and no side effects: its answers depend only on Jobs and the arguments.
-type Policy struct{ Jobs JobStates }
+type Policy struct {
+	Jobs JobStates
+	// OnlySpares is set if agents have replicas of this peer's blobs, as for the coordinator. It then keeps none against a wrong date.
+	OnlySpares bool
+}
+
+// mayReturn reports whether a job's blobs are kept although it has expired, in case the date is wrong.
+func (p Policy) mayReturn(job jobs.JobID) bool { return !p.OnlySpares && p.Jobs.MayReturn(job) }
 
 // Need is what a job requires of one of its blobs. The zero value means that the job does not need the blob.
 type Need struct {
@@ -37,7 +44,9 @@ func (n Need) Any() bool { return n.Replicas > 0 }
 // Need returns what the claim's job requires of a blob.
 func (p Policy) Need(c blobs.Claim, d jobs.Digest) Need {
 	switch {
-	case c.Kind == blobs.Unpacked || p.Jobs.Runnable(c.Job) != nil && !p.Jobs.MayReturn(c.Job) || p.Jobs.Fetched(c.Job, d):
+	case c.Kind == blobs.Unpacked || p.Jobs.Fetched(c.Job, d):
+		return Need{}
+	case p.Jobs.Runnable(c.Job) != nil && (c.Kind.IsCache() || !p.mayReturn(c.Job)):
 		return Need{}
 	case c.Kind == blobs.Checkpoint:
 		return Need{Replicas: peer.CheckpointCopies}
@@ -90,7 +99,7 @@ func (p Policy) EvictionOrder(entries []blobs.Entry, s Situation) []blobs.Entry 
 		Unpinned: s.Unpinned,
 		Stays:    func(_ blobs.Claim, d jobs.Digest) bool { return s.isAssigned(d) },
 		Queued:   func(job jobs.JobID) bool { return p.Jobs.Runnable(job) == nil },
-		Expired:  func(job jobs.JobID) bool { return p.Jobs.Expired(job) && !p.Jobs.MayReturn(job) },
+		Expired:  func(job jobs.JobID) bool { return p.Jobs.Expired(job) && !p.mayReturn(job) },
 		Over:     p.isOver,
 		Released: p.Released,
 	})

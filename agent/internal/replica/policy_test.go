@@ -14,7 +14,14 @@ func TestNeed(t *testing.T) {
 	for kind, whileLive := range map[blobs.Kind]Need{
 		blobs.Input: replica, blobs.Pack: replica, blobs.Own: local, blobs.Cached: local, blobs.Checkpoint: {Replicas: 2}, blobs.Unpacked: {},
 	} {
-		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, doubtfulJob: whileLive, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
+		if got := (Policy{Jobs: fakeJobs{}, OnlySpares: true}).Need(blobs.Claim{Job: doubtfulJob, Kind: kind}, jobs.Digest{1}); got.Any() {
+			t.Errorf("the coordinator needs kind %d of an expired job: %+v", kind, got)
+		}
+		inDoubt := whileLive
+		if kind.IsCache() {
+			inDoubt = Need{}
+		}
+		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, doubtfulJob: inDoubt, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
 			if got := policy.Need(blobs.Claim{Job: job, Kind: kind}, jobs.Digest{1}); got != want {
 				t.Errorf("kind %d of job %d: %+v, expected %+v", kind, job[0], got, want)
 			}

@@ -26,8 +26,9 @@ type replicas struct {
 func (n *Node) openReplicas() {
 	n.replicator = replica.Replicator{
 		Env: replica.Env{
-			Self: n.ID(), Members: n.Members, Policy: replica.Policy{Jobs: replica.StatesIn(n.Store, n.log)}, Local: n.Blobs,
-			Peers: n.Client, Health: &n.Client.Health, Log: n.log,
+			Self: n.ID(), Members: n.Members, Local: n.Blobs,
+			Policy: replica.Policy{Jobs: replica.StatesIn(n.Store, n.log), OnlySpares: !n.isAgent()},
+			Peers:  n.Client, Health: &n.Client.Health, Log: n.log,
 		},
 		Budget: &replica.Budget{Rate: cmp.Or(n.o.RepairRate, RepairRate)},
 	}

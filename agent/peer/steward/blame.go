@@ -95,17 +95,18 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 	return l.doubt.awaits(now) && others(all.failing())
 }
 
-// suspectsLookBroken reports whether the suspect agents are a likelier cause of their failures than the units' inputs. An agent on which
-// the program has worked must have failed several different units, and no second such agent may be suspect.
+// suspectsLookBroken reports whether the suspect agents are a likelier cause of their failures than the units' inputs. If the program
+// has worked on a failing agent, a suspect must have failed several different units, and at most one such agent may be suspect.
 func (all standings) suspectsLookBroken() bool {
-	looksBroken, workedBefore := false, 0
+	failing := all.failing()
+	looksBroken, workedBefore, neverWorked := false, 0, !all.anyRunsProgram(failing)
 	for _, s := range all {
-		looksBroken = looksBroken || s.suspect && !s.exitsQuietly && (!s.runsProgram || s.RecentUnits >= minSuspectStreak)
+		looksBroken = looksBroken || s.suspect && !s.exitsQuietly && (neverWorked || s.RecentUnits >= minSuspectStreak)
 		if s.suspect && s.runsProgram && !s.faulty {
 			workedBefore++
 		}
 	}
-	return looksBroken && workedBefore <= 1 && len(all.failing()) < conclusiveFailingAgents
+	return looksBroken && workedBefore <= 1 && len(failing) < conclusiveFailingAgents
 }
 
 // worksElsewhere reports whether the job has worked on an agent that is not suspect and may return. A lender that was isolated lately

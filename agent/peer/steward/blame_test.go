@@ -101,6 +101,15 @@ func TestLonePCOnWhichTheJobHasWorked(t *testing.T) {
 	}
 }
 
+func TestBadInputFailsOnANewPCAfterTheProvenOneHasLeft(t *testing.T) {
+	b := newTable(t, 2, 1).withRetries(5)
+	b.done(9, 0)
+	b.report(9, 1, true)
+	if b.runAmong(5*time.Minute, newPCs(failsAfter(time.Second)), 0, true); b.led.Counts(b.now).Failed != 1 {
+		t.Errorf("%+v", b.led.Counts(b.now))
+	}
+}
+
 func TestIsolatedStewardAssumesThatTheJobHasWorkedElsewhere(t *testing.T) {
 	b, pcs := newTable(t, 30, 1).withRetries(2), newPCs(changesAt(time.Minute, works(10*time.Second), failsAfter(time.Second)))
 	b.l.isolatedAt = b.now

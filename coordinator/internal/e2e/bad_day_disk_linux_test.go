@@ -49,6 +49,9 @@ func TestBadDayOfADisk(t *testing.T) {
 		t.Fatalf("gridctl nodes does not show that %s has given up its roles", steward.name)
 	}
 	f.add("The same: time until gridctl nodes names the PC", "%.0f s", noticed.Seconds())
+	p.until("the coordinator's status names the PC", func() bool {
+		return strings.Contains(p.must("gridcoordinator", "status", "--state", p.coordinator.state).stdout, p.idOf(steward).Short()+") cannot write")
+	})
 	if reason := p.agentStatus(steward).Draining; !strings.Contains(reason, "disk") {
 		t.Errorf("the PC's status does not blame its disk: %q", reason)
 	}

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -233,5 +234,18 @@ func TestCannotLeave(t *testing.T) {
 			t.Errorf("forced: %v", err)
 		}
 		m.Stop()
+	})
+}
+
+func TestLeaveAfterAJobHasExpired(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		j := g.Submit(8, func(m *manifest.Manifest) { m.Expires = m.Created.Add(5 * time.Minute) })
+		j.Await(time.Minute)
+		time.Sleep(30 * time.Minute)
+		if m := g.Agents[0]; len(m.Node().Blobs.List()) == 0 {
+			t.Error("the agent has none of the job's blobs")
+		} else if err := leave(t, m, m, 2*time.Minute, false); err != nil {
+			t.Error(err)
+		}
 	})
 }

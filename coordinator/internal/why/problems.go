@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -112,4 +113,15 @@ func countCauses(o gridv1.Obstacle, obstacles map[jobs.AgentID]gridv1.Obstacle, 
 			cmp.Compare(a.GetProblem().GetSetting(), b.GetProblem().GetSetting()))
 	})
 	return causes[:min(len(causes), maxCauses)]
+}
+
+// DiskProblem describes a machine that is on and whose disk is full or hangs. It returns "" for any other.
+func DiskProblem(m *gridv1.EnrolledMachine) string {
+	isDiskError := func(p *gridv1.MachineProblem) bool { return p.GetKind() == gridv1.ProblemKind_PROBLEM_KIND_DISK_ERROR }
+	details := m.GetEntry().GetDetails()
+	if !m.GetOn() || !slices.ContainsFunc(details.GetProblems(), isDiskError) {
+		return ""
+	}
+	return fmt.Sprintf("%s (%.4x) cannot write to its state folder, because the disk is full, hangs or has failed: run gridagent doctor on it",
+		cmp.Or(details.GetHost(), "a machine without a host name"), m.GetId())
 }

@@ -93,12 +93,16 @@ func (g *Client) push(ctx context.Context, to []peer.Member, offer records.Offer
 
 func (g *Client) pushTo(ctx context.Context, m peer.Member, offer records.Offer) error {
 	return g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		refused, err := records.Push(ctx, conn, []records.Offer{offer}, false)
-		if err == nil && len(refused) > 0 {
-			err = jobs.Errorf(jobs.Denied, "%s", refused[0].Reason)
-		}
-		return err
+		return firstRefusal(records.Push(ctx, conn, []records.Offer{offer}, false))
 	})
+}
+
+// firstRefusal turns the result of a push into one error.
+func firstRefusal(refused []records.Refusal, err error) error {
+	if err == nil && len(refused) > 0 {
+		return jobs.Errorf(jobs.Denied, "%s", refused[0].Reason)
+	}
+	return err
 }
 
 // Seal allows the agents to delete a manifest's files and results.
@@ -124,14 +128,13 @@ func (g *Client) PushRuling(ctx context.Context, ruling record.Ruling) error {
 	return err
 }
 
-// PushReports gives a shard's stewards reports that the client has pulled earlier. It fails only if no steward answers. The units
-// of a report that the stewards refuse run again.
+// PushReports gives a shard's stewards reports that the client has pulled earlier. It fails unless a steward accepts them all. A
+// refusal is of kind jobs.Denied.
 func (g *Client) PushReports(ctx context.Context, shard jobs.ShardID, ids []jobs.Digest) error {
 	stewards := peer.Stewards(shard, g.Members())
 	push := func(ctx context.Context, i int) error {
 		return g.Call(ctx, stewards[i], func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			_, err := g.Store.PushReports(ctx, conn, shard, ids)
-			return err
+			return firstRefusal(g.Store.PushReports(ctx, conn, shard, ids))
 		})
 	}
 	_, err := question{enough: len(stewards), hedge: hedgeAfter, ask: push}.of(ctx, len(stewards))
