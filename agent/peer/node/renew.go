@@ -11,15 +11,19 @@ import (
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
 	// maxCoordinators bounds the addresses that are kept at which the coordinator was.
 	maxCoordinators = 8
-	// renewRetry spaces attempts to renew a certificate. urgentRetry replaces it while the certificate is not valid, unless the
-	// coordinator has refused: the peer is then outside the pool, and cannot see when the coordinator or its clock is back.
-	renewRetry  = 10 * time.Minute
-	urgentRetry = 20 * time.Second
+	// renewRetry spaces attempts to renew a certificate.
+	renewRetry = 10 * time.Minute
+	// While the certificate is not valid, the pause doubles between these bounds instead, unless the coordinator has refused. The peer
+	// is then outside the pool, and cannot see when the coordinator's clock is back. That usually takes seconds, and the stewards wait
+	// only 20 s for this peer's checkpoints.
+	minUrgentRetry = 2 * time.Second
+	maxUrgentRetry = 20 * time.Second
 	// renewLook is how often a peer checks whether the renewal is due.
 	renewLook = time.Minute
 )
@@ -27,12 +31,14 @@ const (
 // keepRenewed renews the certificate when half of its life is over, or if it has not begun because it was made while a clock was ahead.
 func (n *Node) keepRenewed(ctx context.Context) {
 	var warned time.Time
+	var urgentRetry time.Duration
 	everyOrWhen(ctx, n.renewNow, func() time.Duration {
 		if id, now := n.Identity(), n.o.Wall(); !id.RenewalDue(now) {
 			return min(id.RenewAt().Sub(now), renewLook)
 		}
 		err := n.renew(ctx)
 		if err == nil {
+			urgentRetry = 0
 			if n.Identity().RenewalDue(n.o.Wall()) { // The coordinator's clock differs by days.
 				return jitter(renewRetry)
 			}
@@ -45,6 +51,7 @@ func (n *Node) keepRenewed(ctx context.Context) {
 		if isRefusal(err) || n.Identity().Caller().ValidAt(n.o.Wall()) {
 			return jitter(renewRetry)
 		}
+		urgentRetry = backoff.Doubling{First: minUrgentRetry, Max: maxUrgentRetry}.Next(urgentRetry)
 		return jitter(urgentRetry)
 	})
 }
