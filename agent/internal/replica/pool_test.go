@@ -29,7 +29,8 @@ var (
 
 type fakeJobs struct{}
 
-func (fakeJobs) Over(id jobs.JobID) (bool, bool)           { return id == cancelledJob, id == sealedJob }
+func (fakeJobs) Over(id jobs.JobID) (bool, bool) { return id == cancelledJob, id == sealedJob }
+
 func (fakeJobs) Expired(id jobs.JobID) bool                { return id == expiredJob || id == doubtfulJob }
 func (fakeJobs) MayReturn(id jobs.JobID) bool              { return id == doubtfulJob }
 func (fakeJobs) Fetched(id jobs.JobID, _ jobs.Digest) bool { return id == fetchedJob }
