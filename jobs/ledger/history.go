@@ -23,6 +23,8 @@ type History struct {
 	Refuted        uint64      // the recent failures whose units another agent completed
 	Example        jobs.Digest // the first report with a refuted failure, or else with a recent one; zero if there is none
 	QuietExits     uint64      // among all of the agent's failures; see QuietExitText
+	// RecentQuietExits counts those among the recent failures.
+	RecentQuietExits uint64
 }
 
 // results is one report's contribution to its author's history.
@@ -35,8 +37,13 @@ type results struct {
 	afterSuccesses      uint64 // one more than the highest unit that succeeded; 0 if none did
 	trailingFailures    uint64 // failures of units from afterSuccesses upwards
 
-	// Of the trailing failures. These change with the units' verdicts.
+	verdicts
+}
+
+// verdicts counts the trailing failures of a report. The counts change with the units' verdicts.
+type verdicts struct {
 	unconfirmed, refuted uint64
+	quiet                uint64 // of the unconfirmed ones
 	units                uint64 // of the unconfirmed ones: those that are the author's latest failure of their unit
 }
 
@@ -105,6 +112,7 @@ func (h *history) summary() History {
 		sum.EarlierFailures -= r.results.trailingFailures
 		sum.RecentFailures += r.results.unconfirmed
 		sum.RecentUnits += r.results.units
+		sum.RecentQuietExits += r.results.quiet
 		sum.Refuted += r.results.refuted
 	}
 	return sum
@@ -148,6 +156,9 @@ func countFailures(entries []entry, v *verdict, by uint64) {
 			continue
 		}
 		r.unconfirmed += by
+		if e.quiet {
+			r.quiet += by
+		}
 		if v.status == Accepted && v.from.report.author != e.report.author {
 			r.refuted += by
 		}

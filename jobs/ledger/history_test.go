@@ -13,6 +13,11 @@ import (
 func TestHistory(t *testing.T) {
 	fail := func(by string, unit uint64, attempt uint32) *record.Report { return reportOf(by, u0+unit, attempt, "") }
 	succeed := func(by string, unit uint64) *record.Report { return reportOf(by, u0+unit, 0, "x") }
+	quiet := func(unit uint64) *record.Report {
+		r := fail("a", unit, 0)
+		r.Bundles[0].Units[0].Failure = jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}
+		return r
+	}
 	together := func(first *record.Report, more ...*record.Report) *record.Report {
 		for _, r := range more {
 			first.Bundles = append(first.Bundles, r.Bundles...)
@@ -43,6 +48,11 @@ func TestHistory(t *testing.T) {
 		},
 		"failed permanently on two agents": {reports{fail("a", 0, 0), fail("b", 0, 1)}, ledger.History{}, none},
 		"failed permanently on one agent":  {reports{fail("a", 0, 0), fail("a", 0, 1)}, ledger.History{RecentFailures: 2, RecentUnits: 1}, 0},
+		"quiet exits before and after a success": {
+			reports{quiet(0), succeed("a", 1), quiet(2), fail("a", 3, 0)},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 2, RecentUnits: 2, QuietExits: 2, RecentQuietExits: 1},
+			2,
+		},
 		"a unit failed before and after a success": {
 			reports{fail("a", 0, 1), succeed("a", 1), fail("a", 0, 0)},
 			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1},

@@ -239,7 +239,7 @@ func (l *Ledger) addReport(r report) *report {
 	l.platforms[*r.platform] = r.platform
 	l.uses[r.platform]++
 	r.unavailable = l.unavailable[r.id]
-	r.results.unconfirmed, r.results.refuted, r.results.units = 0, 0, 0
+	r.results.verdicts = verdicts{}
 	l.reports[r.id] = &r
 	l.addToHistory(&r)
 	r.account()
@@ -430,7 +430,7 @@ func (l *Ledger) recount() {
 	}
 	for _, r := range l.reports {
 		r.account()
-		r.results.unconfirmed, r.results.refuted, r.results.units = 0, 0, 0
+		r.results.verdicts = verdicts{}
 	}
 	for unit := range l.lost { // as if nothing else were known of them
 		l.account(nil, unit, &verdict{status: Open}, 1)

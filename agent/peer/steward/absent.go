@@ -35,7 +35,7 @@ func (s *Steward) mayReturn(members []peer.Member, now time.Time) func(jobs.Agen
 	}
 }
 
-// noteIsolation records when a lender grants leases although it has not synced with two other stewards, and the pool has more agents.
+// noteIsolation records when a lender grants leases although it may lack the reports of absent agents.
 // That happens after a power cut, and on the first PC in the morning. The caller holds the lock.
 func (s *Steward) noteIsolation(l *lender, now time.Time) {
 	stewards := 1
@@ -44,7 +44,8 @@ func (s *Steward) noteIsolation(l *lender, now time.Time) {
 			stewards++
 		}
 	}
-	if stewards < peer.Copies && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
+	l.hasAllReports = l.hasAllReports || stewards >= peer.Copies
+	if !l.hasAllReports && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
 		l.isolatedAt = now
 	}
 }

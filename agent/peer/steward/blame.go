@@ -101,7 +101,7 @@ func (all standings) suspectsLookBroken() bool {
 	failing := all.failing()
 	looksBroken, workedBefore, neverWorked := false, 0, !all.anyRunsProgram(failing)
 	for _, s := range all {
-		looksBroken = looksBroken || s.suspect && !s.exitsQuietly && (neverWorked || s.RecentUnits >= minSuspectStreak)
+		looksBroken = looksBroken || s.suspect && !s.onlyExitsQuietly && (neverWorked || s.RecentUnits >= minSuspectStreak)
 		if s.suspect && s.runsProgram && !s.faulty {
 			workedBefore++
 		}

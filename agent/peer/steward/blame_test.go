@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 )
 
 // Agent 1 runs a unit and then offers no cores for hours. All other agents fail every unit.
@@ -118,15 +117,6 @@ func TestIsolatedStewardAssumesThatTheJobHasWorkedElsewhere(t *testing.T) {
 	}
 	if b.runAmong(10*time.Minute, pcs, 0, false); b.led.Counts(b.now).Open > 0 {
 		t.Errorf("after the wait: %+v", b.led.Counts(b.now))
-	}
-}
-
-func TestSeriesOfQuietExitsIsNoSignOfABrokenPC(t *testing.T) {
-	s := standing{History: ledger.History{Successes: 1, RecentFailures: 5, RecentUnits: 5}, suspect: true, runsProgram: true}
-	for _, s.exitsQuietly = range []bool{false, true} {
-		if got := (standings{agent(1): s}).suspectsLookBroken(); got == s.exitsQuietly {
-			t.Errorf("%+v looks broken: %t", s, got)
-		}
 	}
 }
 

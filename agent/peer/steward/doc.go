@@ -79,8 +79,8 @@
 //   - A suspect also gets only probes while an agent on which the job has worked is online, or was seen in the last five days. If the
 //     suspect has run the job successfully itself, that applies only if it has failed three different units in a row, and no second such
 //     agent is suspect. The wait ends when ten agents are failing, or four days after the first failure that no success has followed.
-//     A steward that cannot sync with two others may lack the reports of absent agents. It assumes that they have succeeded, until an
-//     hour after that has ended.
+//     A steward that takes a shard over and cannot sync with two others may lack the reports of absent agents. It assumes that they have
+//     succeeded, until an hour after that sync.
 //
 // The steward holds a shard, and grants no new leases, when max_failures units have failed. Without that key, it does so when 20
 // units have failed and none has succeeded. Each shard counts separately; see records.Job.HeldForFailures.

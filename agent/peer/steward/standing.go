@@ -24,8 +24,9 @@ type standing struct {
 	faulty         bool // and as many of them succeeded on other agents
 	// runsProgram is set if the program has worked on the agent: it has succeeded, or given quiet exits that seem to be the
 	// program's answer. A shard does not wait for absent agents on account of such an agent's failures.
-	runsProgram  bool
-	exitsQuietly bool // it has given such quiet exits, so a series of failures is no sign of a broken PC
+	runsProgram bool
+	// onlyExitsQuietly is set if its recent failures are such quiet exits, apart from too few to make it suspect.
+	onlyExitsQuietly bool
 }
 
 // proven reports whether the agent has shown that it can run the job, and nothing since suggests otherwise.
@@ -50,8 +51,9 @@ func rateAgents(led *ledger.Ledger, trials *trialLog) standings {
 	for agent, s := range all {
 		limit := suspectStreak(successes-s.Successes, failures-s.EarlierFailures)
 		s.suspect, s.faulty = s.RecentFailures >= limit, s.Refuted >= limit
-		s.exitsQuietly = quietExitsPlausible && s.QuietExits > 0 && s.Refuted == 0
-		s.runsProgram = s.Successes > 0 || s.exitsQuietly
+		exitsQuietly := quietExitsPlausible && s.QuietExits > 0 && s.Refuted == 0
+		s.runsProgram = s.Successes > 0 || exitsQuietly
+		s.onlyExitsQuietly = exitsQuietly && s.RecentQuietExits > 0 && s.RecentFailures-s.RecentQuietExits < minSuspectStreak
 		all[agent] = s
 	}
 	return all

@@ -10,7 +10,10 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
 )
 
@@ -98,7 +101,53 @@ func TestPCThatBreaksAloneAfterAPowerCutFailsNoUnit(t *testing.T) {
 	})
 }
 
-// Six of ten PCs lose power after the first round of units, among them all stewards of the job.
+// A job has 30 units. After the first ones, one PC is alone, and the units from number 15 fail there.
+func TestWhichFailuresOfALonePCMakeAJobWait(t *testing.T) {
+	testenv.Slow(t)
+	quietExit := func(gridtest.Unit) gridtest.Result {
+		return gridtest.Result{
+			Takes: time.Second, Failure: jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}, Outcome: record.Outcome{ExitCode: 1},
+		}
+	}
+	works := gridtest.Takes(10 * time.Second)
+	for name, c := range map[string]struct {
+		aloneFromStart bool
+		early, late    gridtest.Work // of unit 0, and of the late units
+		waits          bool
+	}{
+		"errors":                          {false, works, missingLibrary, true},
+		"errors after an early miss":      {false, quietExit, missingLibrary, true},
+		"misses, as of grep":              {false, works, quietExit, false},
+		"errors if no other PC took part": {true, works, missingLibrary, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 3, func(g *gridtest.Grid) {
+				g.Work(func(u gridtest.Unit) gridtest.Result {
+					if u.Number == 0 {
+						return c.early(u)
+					} else if u.Number >= 15 {
+						return c.late(u)
+					}
+					return works(u)
+				})
+				if c.aloneFromStart {
+					leaveOnlyFirstAgentOn(g)
+				}
+				j := g.Submit(30, func(m *manifest.Manifest) { m.Retries = 2 })
+				time.Sleep(15 * time.Second)
+				for _, m := range g.Agents[1:] {
+					m.Stop()
+				}
+				time.Sleep(20 * time.Minute)
+				if s := clientStatus(g, j); s.Undecided.Waits != c.waits || c.waits && s.Failed > 1 || !c.waits && s.Failed != 15 {
+					t.Errorf("%+v", s)
+				}
+			})
+		})
+	}
+}
+
+// Twelve of twenty PCs lose power after the first round of units, among them all stewards of the job.
 func TestSurvivorsOfAPowerCutKeepWorking(t *testing.T) {
 	testenv.Slow(t)
 	const agents, survivors, unitTime = 20, 8, 30 * time.Second

@@ -1,6 +1,7 @@
 package collect
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -61,10 +62,13 @@ func (c *collector) pushSavedReports(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
 	for shard, reports := range saved {
 		maps.DeleteFunc(reports, func(_ jobs.Digest, isSaved bool) bool { return !isSaved })
-		if err == nil && len(reports) > 0 {
-			err = c.job.Client().PushReports(ctx, shard, slices.Collect(maps.Keys(reports)))
+		if len(reports) > 0 {
+			err = cmp.Or(err, c.job.Client().PushReports(ctx, shard, slices.Collect(maps.Keys(reports))))
 		}
 	}
 	return err
