@@ -23,8 +23,8 @@ type History struct {
 	Refuted        uint64      // the recent failures whose units another agent completed
 	Example        jobs.Digest // the first report with a refuted failure, or else with a recent one; zero if there is none
 	QuietExits     uint64      // among all of the agent's failures; see QuietExitText
-	// RecentQuietExits counts those among the recent failures.
-	RecentQuietExits uint64
+	// RecentErrorUnits counts the RecentUnits whose latest failure is not a quiet exit.
+	RecentErrorUnits uint64
 }
 
 // results is one report's contribution to its author's history.
@@ -43,8 +43,8 @@ type results struct {
 // verdicts counts the trailing failures of a report. The counts change with the units' verdicts.
 type verdicts struct {
 	unconfirmed, refuted uint64
-	quiet                uint64 // of the unconfirmed ones
 	units                uint64 // of the unconfirmed ones: those that are the author's latest failure of their unit
+	errorUnits           uint64 // of those: the ones that are not quiet exits
 }
 
 func resultsOf(entries []entry, hour uint32, counter uint64) results {
@@ -112,7 +112,7 @@ func (h *history) summary() History {
 		sum.EarlierFailures -= r.results.trailingFailures
 		sum.RecentFailures += r.results.unconfirmed
 		sum.RecentUnits += r.results.units
-		sum.RecentQuietExits += r.results.quiet
+		sum.RecentErrorUnits += r.results.errorUnits
 		sum.Refuted += r.results.refuted
 	}
 	return sum
@@ -148,7 +148,7 @@ func countFailures(entries []entry, v *verdict, by uint64) {
 	if v.status == Failed && failedOnSeveralAgents(entries) {
 		return
 	}
-	latest := map[*author]*report{}
+	latest := map[*author]*entry{}
 	for i := range entries {
 		e := &entries[i]
 		r := &e.report.results
@@ -156,18 +156,18 @@ func countFailures(entries []entry, v *verdict, by uint64) {
 			continue
 		}
 		r.unconfirmed += by
-		if e.quiet {
-			r.quiet += by
-		}
 		if v.status == Accepted && v.from.report.author != e.report.author {
 			r.refuted += by
 		}
-		if other := latest[e.report.author]; other == nil || compareAge(other, e.report) < 0 {
-			latest[e.report.author] = e.report
+		if other := latest[e.report.author]; other == nil || compareAge(other.report, e.report) < 0 {
+			latest[e.report.author] = e
 		}
 	}
-	for _, r := range latest {
-		r.results.units += by
+	for _, e := range latest {
+		e.report.results.units += by
+		if !e.quiet {
+			e.report.results.errorUnits += by
+		}
 	}
 }
 

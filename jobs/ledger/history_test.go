@@ -32,30 +32,36 @@ func TestHistory(t *testing.T) {
 		example int            // index into reports
 	}{
 		"another agent's results": {reports{fail("b", 0, 0)}, ledger.History{}, none},
-		"open failures":           {reports{fail("a", 0, 0), fail("a", 1, 0)}, ledger.History{RecentFailures: 2, RecentUnits: 2}, 0},
+		"open failures": {
+			reports{fail("a", 0, 0), fail("a", 1, 0)}, ledger.History{RecentFailures: 2, RecentUnits: 2, RecentErrorUnits: 2}, 0,
+		},
 		"one is refuted": {
-			reports{fail("a", 0, 0), fail("a", 1, 0), succeed("b", 1)}, ledger.History{RecentFailures: 2, RecentUnits: 2, Refuted: 1}, 1,
+			reports{fail("a", 0, 0), fail("a", 1, 0), succeed("b", 1)},
+			ledger.History{RecentFailures: 2, RecentUnits: 2, RecentErrorUnits: 2, Refuted: 1},
+			1,
 		},
 		"a success clears earlier failures": {
 			reports{fail("a", 0, 0), succeed("b", 0), succeed("a", 1), fail("a", 2, 0)},
-			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1, RecentErrorUnits: 1},
 			3,
 		},
 		"within a report, units are in order": {
 			reports{together(fail("a", 0, 0), succeed("a", 3), fail("a", 6, 0))},
-			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1, RecentErrorUnits: 1},
 			0,
 		},
 		"failed permanently on two agents": {reports{fail("a", 0, 0), fail("b", 0, 1)}, ledger.History{}, none},
-		"failed permanently on one agent":  {reports{fail("a", 0, 0), fail("a", 0, 1)}, ledger.History{RecentFailures: 2, RecentUnits: 1}, 0},
+		"failed permanently on one agent": {
+			reports{fail("a", 0, 0), fail("a", 0, 1)}, ledger.History{RecentFailures: 2, RecentUnits: 1, RecentErrorUnits: 1}, 0,
+		},
 		"quiet exits before and after a success": {
 			reports{quiet(0), succeed("a", 1), quiet(2), fail("a", 3, 0)},
-			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 2, RecentUnits: 2, QuietExits: 2, RecentQuietExits: 1},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 2, RecentUnits: 2, QuietExits: 2, RecentErrorUnits: 1},
 			2,
 		},
 		"a unit failed before and after a success": {
 			reports{fail("a", 0, 1), succeed("a", 1), fail("a", 0, 0)},
-			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1, RecentUnits: 1, RecentErrorUnits: 1},
 			2,
 		},
 	} {

@@ -44,8 +44,10 @@ func (s *Steward) noteIsolation(l *lender, now time.Time) {
 			stewards++
 		}
 	}
-	l.hasAllReports = l.hasAllReports || stewards >= peer.Copies
-	if !l.hasAllReports && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
+	l.hadAllReports = l.hadAllReports || stewards >= peer.Copies
+	// Other lessees may have continued with another steward while this one was cut off.
+	mayLackReports := !l.hadAllReports || stewards < peer.Copies && len(l.leases.longest) > 1
+	if mayLackReports && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
 		l.isolatedAt = now
 	}
 }

@@ -77,10 +77,11 @@
 //   - If a unit fails on an agent that has run the job successfully, its input is the likely cause. At most three failures on
 //     other agents are then excused.
 //   - A suspect also gets only probes while an agent on which the job has worked is online, or was seen in the last five days. If the
-//     suspect has run the job successfully itself, that applies only if it has failed three different units in a row, and no second such
-//     agent is suspect. The wait ends when ten agents are failing, or four days after the first failure that no success has followed.
-//     A steward that takes a shard over and cannot sync with two others may lack the reports of absent agents. It assumes that they have
-//     succeeded, until an hour after that sync.
+//     program has worked on a failing agent, the suspect must have failed three different units in a row, not counting quiet exits, and
+//     at most one such agent may be suspect. The wait ends when ten agents are failing, or four days after the first failure that no
+//     success has followed.
+//   - A steward that is not in contact with two others may lack reports, if it has taken the shard over or other agents have had leases.
+//     It assumes that the job has worked elsewhere, until an hour after the contact is back (noteIsolation).
 //
 // The steward holds a shard, and grants no new leases, when max_failures units have failed. Without that key, it does so when 20
 // units have failed and none has succeeded. Each shard counts separately; see records.Job.HeldForFailures.

@@ -76,8 +76,8 @@ type lender struct {
 	opensAt     time.Time // until then the lender only listens for leases that other stewards granted
 	claimsUntil time.Time // until then such leases may be alive, so agents may claim them
 	original    bool      // no other lender has leased any of the shard
-	// hasAllReports is set once the coordinator has delivered the job to this lender, or it has synced with two other stewards.
-	hasAllReports bool
+	// hadAllReports is set once the coordinator has delivered the job to this lender, or it has synced with two other stewards.
+	hadAllReports bool
 
 	runs   *runLog
 	trials *trialLog

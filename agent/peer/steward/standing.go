@@ -25,7 +25,7 @@ type standing struct {
 	// runsProgram is set if the program has worked on the agent: it has succeeded, or given quiet exits that seem to be the
 	// program's answer. A shard does not wait for absent agents on account of such an agent's failures.
 	runsProgram bool
-	// onlyExitsQuietly is set if its recent failures are such quiet exits, apart from too few to make it suspect.
+	// onlyExitsQuietly is set if its recent failures are such quiet exits, except on one or two units.
 	onlyExitsQuietly bool
 }
 
@@ -53,7 +53,7 @@ func rateAgents(led *ledger.Ledger, trials *trialLog) standings {
 		s.suspect, s.faulty = s.RecentFailures >= limit, s.Refuted >= limit
 		exitsQuietly := quietExitsPlausible && s.QuietExits > 0 && s.Refuted == 0
 		s.runsProgram = s.Successes > 0 || exitsQuietly
-		s.onlyExitsQuietly = exitsQuietly && s.RecentQuietExits > 0 && s.RecentFailures-s.RecentQuietExits < minSuspectStreak
+		s.onlyExitsQuietly = exitsQuietly && s.RecentErrorUnits < minSuspectStreak
 		all[agent] = s
 	}
 	return all

@@ -121,7 +121,7 @@ func (s *Steward) Seeded(job jobs.JobID) {
 		s.mu.Lock()
 		l := s.lender(j, at, time.Now())
 		// An exchange that read the job before it was fresh may have made this lender just now.
-		l.opensAt, l.sync.blocksUntil, l.wake.initial, l.hasAllReports = time.Time{}, time.Time{}, true, true
+		l.opensAt, l.sync.blocksUntil, l.wake.initial, l.hadAllReports = time.Time{}, time.Time{}, true, true
 		s.mu.Unlock()
 	}
 	if first {

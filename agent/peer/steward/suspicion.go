@@ -21,7 +21,8 @@ func (l *lender) keepSuspicions(all standings, led *ledger.Ledger, now time.Time
 		hasSucceeded := wasSuspect && s.Successes != known.Successes
 		switch {
 		case hasSucceeded && s.Successes <= known.Successes+known.earlierSuccesses(agent, led, now):
-			s.suspect, s.faulty, s.onlyExitsQuietly = true, s.faulty || known.faulty, known.onlyExitsQuietly
+			s.suspect, s.faulty = true, s.faulty || known.faulty
+			s.onlyExitsQuietly = known.onlyExitsQuietly && s.RecentErrorUnits < minSuspectStreak
 			s.RecentFailures, s.RecentUnits = s.RecentFailures+known.RecentFailures, max(s.RecentUnits, known.RecentUnits)
 			all[agent] = s
 		case !s.suspect:

@@ -88,9 +88,10 @@ func (t *trialLog) addTo(all standings) {
 	for agent, streak := range t.streaks {
 		if s := all[agent]; s.Successes == streak.successes {
 			for _, failures := range streak.open {
-				if s.RecentFailures += failures; streak.quietExits > 0 { // The sample stands for all of them.
-					s.RecentQuietExits += failures
-				}
+				s.RecentFailures += failures
+			}
+			if streak.quietExits == 0 { // A quiet sample stands for all of them.
+				s.RecentErrorUnits = max(s.RecentErrorUnits, uint64(len(streak.open)))
 			}
 			s.RecentFailures += streak.refuted
 			s.RecentUnits = max(s.RecentUnits, uint64(len(streak.open))+streak.refuted) // Trials may repeat reported units.

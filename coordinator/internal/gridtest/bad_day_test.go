@@ -101,6 +101,28 @@ func TestPCThatBreaksAloneAfterAPowerCutFailsNoUnit(t *testing.T) {
 	})
 }
 
+func TestFirstStewardThatBreaksAfterAPartitionFailsNoUnit(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Minute))
+		j := g.Submit(100, func(m *manifest.Manifest) { m.Retries = 2 })
+		time.Sleep(20 * time.Second)
+		first := g.Coordinator.Stewards(j)[0]
+		others := slices.DeleteFunc(g.On(), func(m *gridtest.Machine) bool { return m == first })
+		g.Partition([]*gridtest.Machine{first}, append(slices.Clone(others), g.Coordinator))
+		time.Sleep(4 * time.Minute)
+		for _, m := range others {
+			m.Stop()
+		}
+		g.Heal()
+		g.Work(missingLibrary)
+		time.Sleep(30 * time.Minute)
+		if s := clientStatus(g, j); s.Failed > 0 || !s.Undecided.Waits {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
 // A job has 30 units. After the first ones, one PC is alone, and the units from number 15 fail there.
 func TestWhichFailuresOfALonePCMakeAJobWait(t *testing.T) {
 	testenv.Slow(t)
@@ -110,6 +132,12 @@ func TestWhichFailuresOfALonePCMakeAJobWait(t *testing.T) {
 		}
 	}
 	works := gridtest.Takes(10 * time.Second)
+	twoErrorsAmongMisses := func(u gridtest.Unit) gridtest.Result {
+		if u.Number <= 16 {
+			return missingLibrary(u)
+		}
+		return quietExit(u)
+	}
 	for name, c := range map[string]struct {
 		aloneFromStart bool
 		early, late    gridtest.Work // of unit 0, and of the late units
@@ -117,6 +145,7 @@ func TestWhichFailuresOfALonePCMakeAJobWait(t *testing.T) {
 	}{
 		"errors":                          {false, works, missingLibrary, true},
 		"errors after an early miss":      {false, quietExit, missingLibrary, true},
+		"two errors among misses":         {false, works, twoErrorsAmongMisses, false},
 		"misses, as of grep":              {false, works, quietExit, false},
 		"errors if no other PC took part": {true, works, missingLibrary, false},
 	} {
