@@ -644,8 +644,10 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 				p.must(put(live, "1"))
 				refused("with one cancelled and replaced", "2")
 				time.Sleep(2*time.Hour + 30*time.Minute)
-				refused("while the date may be wrong", "2")
-				time.Sleep(25 * time.Hour)
+				if role == peer.Agent { // The coordinator's copies are only spares.
+					refused("while the date may be wrong", "2")
+					time.Sleep(25 * time.Hour)
+				}
 				p.must(put(live, "2"))
 				refused("with both live again", "3")
 			})

@@ -109,7 +109,8 @@ func TestP10WhoMayPush(t *testing.T) {
 			want  string // denied as a whole, refused for good, or kept
 		}{
 			{"a submitter, a manifest", n.submitter, n.job().offer, "denied"},
-			{"a submitter, a report", n.submitter, j.offered(j.report()), "denied"},
+			{"a submitter, an agent's report", n.submitter, j.offered(j.report()), "kept"},
+			{"a submitter, its own report", n.submitter, by(n.submitter, j.offered(j.report(func(r *record.Report) { r.Author = n.submitter.ID() }))), "refused"},
 			{"an operator, a manifest", r.operator, n.job().offer, "denied"},
 			{"an operator, a report", r.operator, j.offered(j.report()), "denied"},
 			{"an operator, a ruling", r.operator, by(r.operator, j.ruling(1, ruled)), "denied"},
