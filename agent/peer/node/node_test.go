@@ -578,7 +578,7 @@ func TestRenewal(t *testing.T) {
 			p.wall = func() time.Time { return time.Now().Add(time.Duration(slept.Load())) }
 			_, stop := p.serve(1, p.folder())
 			defer stop()
-			time.Sleep(time.Minute)
+			time.Sleep(renewLook + stepEvery/2) // If both checks saw the step at once, each would ask for a renewal.
 			slept.Store(int64(life))
 			time.Sleep(2 * time.Minute)
 			if n := p.renewals.Load(); n != 1 {
