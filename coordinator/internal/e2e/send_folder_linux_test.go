@@ -156,12 +156,12 @@ func (w wineLaptop) sendFolderFromCmd() {
 		values := strings.ReplaceAll(c.values, "/", `\`)
 		w.put(w.path("direct.bat"), "@echo off\r\nfor %%v in ("+values+") do python script.py %%v\r\n")
 		w.put(w.path(c.name+"-direct", "out.txt"), w.output(w.in(c.name+"-direct", "cmd", "/c", `T:\direct.bat`)))
-		// Wine's console reads the terminal only after a program has asked for input. Without set /p, the early answer could arrive late.
-		w.put(w.path("lines.bat"), "@echo off\r\nset /p first=\r\n"+
+		// Wine's console reads the terminal only after a program has asked for input. Without pause, the early answer could arrive late.
+		w.put(w.path("lines.bat"), "@echo off\r\npause >nul\r\n"+
 			"gridctl parallel --replace python script.py ::: "+values+" >out.txt\r\nexit %errorlevel%\r\n")
 		cmd := w.windows("cmd", "/c", `T:\lines.bat`)
 		cmd.Dir, cmd.Env = w.path(c.name), slices.Concat(w.in(c.name).Env, []string{"TERM=xterm"})
-		seen := terminaltest.Run(w.t, cmd, terminaltest.Reply{Text: "start\rn\r"}, terminaltest.Reply{After: folderQuestion, Text: "yx\x7f\r"})
+		seen := terminaltest.Run(w.t, cmd, terminaltest.Reply{Text: " n\r"}, terminaltest.Reply{After: folderQuestion, Text: "yx\x7f\r"})
 		name := cmp.Or(c.output, "out.txt")
 		if got, want := w.read(c.name+"/"+name), strings.ReplaceAll(w.read(c.name+"-direct/"+name), "\r", ""); got != want || strings.Contains(seen, "out.txt") {
 			w.t.Errorf("%s: got %q, expected %q\n%s", c.name, got, want, seen)
