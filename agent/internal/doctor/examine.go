@@ -60,9 +60,8 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	reply := askAgent(ctx, o)
 	now := time.Now()
 	dateErr := contactErr
-	early := id.CheckClock(now)
 	if contactErr != nil { // Otherwise the coordinator agrees with this clock, and the certificate was made under a wrong one.
-		dateErr = cmp.Or(early, contactErr)
+		dateErr = cmp.Or(id.CheckClock(now), contactErr)
 	}
 	clockFinding := checkClock(dateErr, reply.GetClock())
 	free, _, diskErr := o.Free()
@@ -71,18 +70,9 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	} else if text != "" {
 		diskErr = errors.New(text)
 	}
-	certificateFinding := checkCertificate(now, id.RenewAt(), id.Caller().NotAfter)
-	if early != nil {
-		certificateFinding = certificate.finding(Fault, "not valid before "+id.Caller().NotBefore.Local().Format(time.DateTime)+
-			": this PC's clock is behind, or the coordinator's was ahead",
-			"check this PC's date, and let the agent run and ask for a new certificate; if it gets none, upgrade the coordinator")
-	}
-	if refusal := node.CheckRenewal(o.State); refusal != nil {
-		certificateFinding = certificate.finding(Fault, refusal.Error(), "ask the grid's operator; afterwards start the agent again, unless it runs as a service")
-	}
 	findings := append([]*Finding{
 		clockFinding,
-		certificateFinding,
+		examineCertificate(id, o.State, now),
 		checkDNS(ctx, grid.Coordinators, net.DefaultResolver.LookupHost),
 		checkCoordinator(address, contactErr),
 		checkDisk(free, diskErr),
@@ -199,6 +189,19 @@ func checkClock(certificateErr error, peers *gridv1.ClockStatus) *Finding {
 		return clock.skipped("the date fits the coordinator's certificate, but no peer's time has been compared")
 	}
 	return clock.skipped("no peer to compare with")
+}
+
+// examineCertificate is checkCertificate, with the faults that keep an agent outside the pool.
+func examineCertificate(id *identity.Identity, state string, now time.Time) *Finding {
+	if refusal := node.CheckRenewal(state); refusal != nil {
+		return certificate.finding(Fault, refusal.Error(), "ask the grid's operator; afterwards start the agent again, unless it runs as a service")
+	}
+	if id.CheckClock(now) != nil {
+		return certificate.finding(Fault, "not valid before "+id.Caller().NotBefore.Local().Format(time.DateTime)+
+			": this PC's clock is behind, or the coordinator's was ahead",
+			"check this PC's date, and let the agent run and ask for a new certificate; if it gets none, upgrade the coordinator")
+	}
+	return checkCertificate(now, id.RenewAt(), id.Caller().NotAfter)
 }
 
 func checkCertificate(now, renews, expires time.Time) *Finding {

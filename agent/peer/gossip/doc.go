@@ -22,6 +22,15 @@
 // If two names have the same agent ID, the higher boot counter wins, and memberlist is told that the other has left. Both can be
 // running if a state folder was copied. The lower one then reappears some minutes after the higher one has stopped.
 //
+// # Push-pull
+//
+// A peer that has missed a change learns of it in a push-pull, in which two peers exchange their whole lists, at about 265 bytes a member.
+// Each peer starts one a minute in a pool of up to 32 members, and memberlist adds a minute for each doubling. The interval is therefore
+// five minutes above 256 members, and six above 512. Stewards need one more minute to compare their records.
+//
+// With 1,000 members, push-pull takes 2 × 1,000 × 265 bytes / 360 s ≈ 1,500 bytes a second, which is most of the idle traffic. A shorter
+// interval would raise that in proportion.
+//
 // # Trust
 //
 // Packets are encrypted with the gossip key. Streams use the mutual TLS connections that the caller provides as Dial and Streams. A

@@ -81,9 +81,9 @@ func (g *Gossip) Probe(ctx context.Context, members []peer.Member, enough func(s
 	silent = slices.Clone(members)
 	for ping := 0; ping < probePings && !enough(silent); ping++ {
 		for _, m := range silent {
-			go g.ping(m)
+			go g.ping(m) // It ends within a second, like memberlist's own goroutines. Close must not wait that long.
 			if ping == dialAtPing {
-				go g.dial(ctx, m)
+				g.start(func() { g.dial(ctx, m) })
 			}
 		}
 		select {
@@ -96,7 +96,7 @@ func (g *Gossip) Probe(ctx context.Context, members []peer.Member, enough func(s
 	return silent
 }
 
-// ping need not succeed for the member to count as answered: a late reply is a packet like any other.
+// ping may time out before the reply arrives. receivedFrom then ends the silence.
 func (g *Gossip) ping(m peer.Member) {
 	if g.Ping(m.Address) == nil {
 		g.endSilence(m.Address)
