@@ -237,6 +237,10 @@ func (r runner) Run(ctx context.Context, _ *executor.Program, u *executor.Unit) 
 	for timer, frozen := time.After(d), false; ; {
 		select {
 		case <-ctx.Done():
+			if errors.Is(context.Cause(ctx), executor.ErrStopped) {
+				result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: context.Cause(ctx).Error()}
+				return result, nil
+			}
 			return executor.Result{Times: result.Times}, context.Cause(ctx)
 		case <-timer:
 			if r.locked(func() { frozen = r.frozen }); !frozen {

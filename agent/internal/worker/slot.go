@@ -103,12 +103,12 @@ func (w *Worker) startUnits(ctx context.Context, start schedule.Start, now time.
 	})
 }
 
-// runBatch runs a slot's units until one has no result, they have taken long or written much, or the job has ended.
+// runBatch runs a slot's units until one has no result, they have taken long or written much, or the slot or the job has ended.
 func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 	bytes, began := 0, time.Now().Round(0) // The wall clock ends a batch after a suspend, so that the steward is asked first.
 	for {
 		r := w.runUnit(ctx, sl)
-		if markIfStopped(ctx, &r); r.err == nil {
+		if applyStop(ctx, &r); r.err == nil {
 			r.Failure = withInputNames(r.Failure, sl.program.Program)
 			if isQuietExit(&r.Result) {
 				r.Failure.Text = ledger.QuietExitText
@@ -121,7 +121,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		results = append(results, r)
 		bytes += r.outcome.Size()
 		if r.err != nil || r.Killed || r.Failure.Kind == jobs.FailureMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
-			!w.o.Storage.Store.IsRunnable(sl.shard.id.Job) || !sl.Advance() {
+			ctx.Err() != nil || !w.o.Storage.Store.IsRunnable(sl.shard.id.Job) || !sl.Advance() {
 			return results
 		}
 	}
@@ -181,6 +181,7 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		r, err = run()
 	}
 	switch {
+	case errors.Is(context.Cause(ctx), executor.ErrStopped): // The executor reports a stop as a timeout; see applyStop.
 	case r.Failure.Kind == jobs.FailureTimeout && u.Timeout < jobTimeout:
 		r.Spooled.Release()
 		return executor.Result{Times: r.Times}, errLongUnit

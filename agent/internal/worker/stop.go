@@ -7,21 +7,29 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/outbox"
+	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
 var errKeptUnitStopped = errors.New("the kept unit was stopped with gridctl cancel")
 
+// unitStop is the cause with which a slot is cancelled for a record.Stop. It has the unit's number, because a batch may reach its
+// next unit before the cancellation takes effect.
+type unitStop uint64
+
+func (unitStop) Error() string { return executor.ErrStopped.Error() }
+func (unitStop) Unwrap() error { return executor.ErrStopped }
+
 // stopUnits ends the running and queued units that a record.Stop names. Their bundles' other units continue.
 func (w *Worker) stopUnits(now time.Time) {
 	for _, sl := range w.slots {
-		switch {
-		case !sl.shard.job.IsStopped(sl.Current().Number):
+		switch unit := sl.Current().Number; {
+		case !sl.shard.job.IsStopped(unit):
 		case sl.parked(): // A report would show that this PC has kept the unit, and so that its owner is there.
 			sl.Cancel(errKeptUnitStopped)
-		case !sl.batched: // A batch may have reached its next unit already. It returns a long one to the queue within seconds.
-			sl.Cancel(executor.ErrStopped)
+		default:
+			sl.Cancel(unitStop(unit))
 		}
 	}
 	for _, j := range w.jobs.inTurn {
@@ -37,10 +45,15 @@ func (w *Worker) stopUnits(now time.Time) {
 	}
 }
 
-// markIfStopped gives a run that stopUnits has ended the failure of a stopped unit, even if it had not reached the executor. A
-// success stays one.
-func markIfStopped(ctx context.Context, r *result) {
-	if errors.Is(context.Cause(ctx), executor.ErrStopped) && (r.err != nil || r.Failure.Failed()) {
+// applyStop corrects the result of a run that stopUnits has ended. A success stays one. The stopped unit gets the failure of a
+// stopped unit, even if it had not reached the executor. Another unit of the batch gets no result, so that it runs again.
+func applyStop(ctx context.Context, r *result) {
+	stop, stopped := errors.AsType[unitStop](context.Cause(ctx))
+	switch {
+	case !stopped, r.err == nil && !r.Failure.Failed():
+	case uint64(stop) == r.unit.Number:
 		r.Failure, r.Killed, r.err = ledger.StoppedFailure(), false, nil
+	default:
+		r.Failure, r.Killed, r.err = jobs.Failure{}, false, stop
 	}
 }

@@ -1,11 +1,19 @@
 package worker
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/worker/checkpoints"
+	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 )
 
 func TestStopEndsRunningAndQueuedUnitsButNotTheirBundle(t *testing.T) {
@@ -27,6 +35,58 @@ func TestStopEndsRunningAndQueuedUnitsButNotTheirBundle(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStopEndsABatchedUnitWithItsOutput(t *testing.T) {
+	const hanging = 5
+	withRig(t, func(r *rig) {
+		printed := record.Outcome{Stdout: []byte("so far")}
+		r.unit = func(number uint64, u *executor.Unit) (time.Duration, executor.Result, error) {
+			if number != hanging {
+				return time.Millisecond, executor.Result{}, nil
+			}
+			if u.Timeout != checkpoints.WorthSaving {
+				t.Errorf("the unit has a timeout of %v, so it is not batched", u.Timeout)
+			}
+			return time.Hour, executor.Result{Outcome: printed}, nil
+		}
+		job := r.submit(9, inBundlesOf(9))
+		r.pass(2 * time.Second)
+		r.agent.Stop(job.ID, hanging)
+		r.Wake(job.ID)
+		r.pass(5 * time.Second)
+		var stopped ledger.Unit
+		r.agent.Must(r.agent.Store.WithLedger(jobs.ShardID{Job: job.ID}, func(l *ledger.Ledger) { stopped = l.Unit(hanging, time.Now()) }))
+		if !stopped.Stopped || stopped.Outcome != jobs.DigestOf(printed.Encode()) {
+			t.Errorf("got %+v, expected a stopped unit with its output", stopped)
+		}
+		if r.pass(time.Minute); r.counts(job).Accepted != 8 || len(r.starts()) != 9 {
+			t.Errorf("%+v after starting %v", r.counts(job), r.starts())
+		}
+	})
+}
+
+func TestApplyStop(t *testing.T) {
+	const unit = 7
+	killed := jobs.Failure{Kind: jobs.FailureTimeout, Text: executor.ErrStopped.Error()}
+	for name, c := range map[string]struct {
+		cause, err, wantErr  error
+		failure, wantFailure jobs.Failure
+	}{
+		"the stopped unit":                  {cause: unitStop(unit), failure: killed, wantFailure: ledger.StoppedFailure()},
+		"the stopped unit before its start": {cause: unitStop(unit), err: context.Canceled, wantFailure: ledger.StoppedFailure()},
+		"a success of the stopped unit":     {cause: unitStop(unit)},
+		"the batch's next unit":             {cause: unitStop(unit - 1), failure: killed, wantErr: executor.ErrStopped},
+		"a success of the next unit":        {cause: unitStop(unit - 1)},
+		"another cause":                     {cause: errKeptUnitStopped, err: errKeptUnitStopped, wantErr: errKeptUnitStopped},
+	} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(c.cause)
+		r := result{Result: executor.Result{Failure: c.failure}, unit: lease.Unit{Number: unit}, err: c.err}
+		if applyStop(ctx, &r); r.Failure != c.wantFailure || !errors.Is(r.err, c.wantErr) {
+			t.Errorf("%s: got %+v and %v, expected %+v and %v", name, r.Failure, r.err, c.wantFailure, c.wantErr)
+		}
+	}
 }
 
 func TestStopOfAFinishedUnitHastensItsReport(t *testing.T) {
