@@ -14,12 +14,12 @@ import (
 
 var errKeptUnitStopped = errors.New("the kept unit was stopped with gridctl cancel")
 
-// unitStop is the cause with which a slot is cancelled for a record.Stop. It has the unit's number, because a batch may reach its
+// unitStoppedError is the cause with which a slot is cancelled for a record.Stop. It has the unit's number, because a batch may reach its
 // next unit before the cancellation takes effect.
-type unitStop uint64
+type unitStoppedError uint64
 
-func (unitStop) Error() string { return executor.ErrStopped.Error() }
-func (unitStop) Unwrap() error { return executor.ErrStopped }
+func (unitStoppedError) Error() string { return executor.ErrStopped.Error() }
+func (unitStoppedError) Unwrap() error { return executor.ErrStopped }
 
 // stopUnits ends the running and queued units that a record.Stop names. Their bundles' other units continue.
 func (w *Worker) stopUnits(now time.Time) {
@@ -29,7 +29,7 @@ func (w *Worker) stopUnits(now time.Time) {
 		case sl.parked(): // A report would show that this PC has kept the unit, and so that its owner is there.
 			sl.Cancel(errKeptUnitStopped)
 		default:
-			sl.Cancel(unitStop(unit))
+			sl.Cancel(unitStoppedError(unit))
 		}
 	}
 	for _, j := range w.jobs.inTurn {
@@ -48,7 +48,7 @@ func (w *Worker) stopUnits(now time.Time) {
 // applyStop corrects the result of a run that stopUnits has ended. A success stays one. The stopped unit gets the failure of a
 // stopped unit, even if it had not reached the executor. Another unit of the batch gets no result, so that it runs again.
 func applyStop(ctx context.Context, r *result) {
-	stop, stopped := errors.AsType[unitStop](context.Cause(ctx))
+	stop, stopped := errors.AsType[unitStoppedError](context.Cause(ctx))
 	switch {
 	case !stopped, r.err == nil && !r.Failure.Failed():
 	case uint64(stop) == r.unit.Number:

@@ -73,11 +73,11 @@ func TestApplyStop(t *testing.T) {
 		cause, err, wantErr  error
 		failure, wantFailure jobs.Failure
 	}{
-		"the stopped unit":                  {cause: unitStop(unit), failure: killed, wantFailure: ledger.StoppedFailure()},
-		"the stopped unit before its start": {cause: unitStop(unit), err: context.Canceled, wantFailure: ledger.StoppedFailure()},
-		"a success of the stopped unit":     {cause: unitStop(unit)},
-		"the batch's next unit":             {cause: unitStop(unit - 1), failure: killed, wantErr: executor.ErrStopped},
-		"a success of the next unit":        {cause: unitStop(unit - 1)},
+		"the stopped unit":                  {cause: unitStoppedError(unit), failure: killed, wantFailure: ledger.StoppedFailure()},
+		"the stopped unit before its start": {cause: unitStoppedError(unit), err: context.Canceled, wantFailure: ledger.StoppedFailure()},
+		"a success of the stopped unit":     {cause: unitStoppedError(unit)},
+		"the batch's next unit":             {cause: unitStoppedError(unit - 1), failure: killed, wantErr: executor.ErrStopped},
+		"a success of the next unit":        {cause: unitStoppedError(unit - 1)},
 		"another cause":                     {cause: errKeptUnitStopped, err: errKeptUnitStopped, wantErr: errKeptUnitStopped},
 	} {
 		ctx, cancel := context.WithCancelCause(t.Context())
