@@ -35,6 +35,12 @@ func (s *Steward) mayReturn(members []peer.Member, now time.Time) func(jobs.Agen
 	}
 }
 
+// isolation is the last time at which a lender may have lacked reports.
+type isolation struct {
+	at      time.Time
+	authors []jobs.AgentID // the agents that may have run the job
+}
+
 // noteIsolation records when a lender grants leases although it may lack the reports of absent agents.
 // That happens after a power cut, and on the first PC in the morning. The caller holds the lock.
 func (s *Steward) noteIsolation(l *lender, now time.Time) {
@@ -47,8 +53,16 @@ func (s *Steward) noteIsolation(l *lender, now time.Time) {
 	l.hadAllReports = l.hadAllReports || stewards >= peer.Copies
 	// Other lessees may have continued with another steward while this one was cut off.
 	mayLackReports := !l.hadAllReports || stewards < peer.Copies && len(l.leases.longest) > 1
-	if mayLackReports && l.opensIn(now) <= 0 && len(s.o.Store.Lately(now)) > stewards {
-		l.isolatedAt = now
+	if !mayLackReports || l.opensIn(now) > 0 {
+		return
+	}
+	if recent := s.o.Store.Lately(now); len(recent) > stewards {
+		l.isolation = isolation{at: now}
+		for _, m := range recent {
+			if l.job.MayRunOn(m.ID) {
+				l.isolation.authors = append(l.isolation.authors, m.ID)
+			}
+		}
 	}
 }
 

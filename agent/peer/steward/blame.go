@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"slices"
 	"time"
 
 	"idlegrid/jobs"
@@ -110,14 +111,15 @@ func (all standings) suspectsLookBroken() bool {
 }
 
 // worksElsewhere reports whether the job has worked on an agent that is not suspect and may return. A lender that was isolated lately
-// assumes so if the job has any success, because it may lack the other agents' reports.
+// assumes so if the job has any success and is open to such an agent, because it may lack that agent's reports.
 func (l *lender) worksElsewhere(all standings, ask Ask, now time.Time) bool {
 	for agent, s := range all {
 		if s.proven() && (ask.mayReturn == nil || ask.mayReturn(agent)) {
 			return true
 		}
 	}
-	return l.doubt.accepted > 0 && now.Sub(l.isolatedAt) < awaitReturnedAgents
+	isUnsuspected := func(agent jobs.AgentID) bool { return !all[agent].suspect }
+	return l.doubt.accepted > 0 && now.Sub(l.isolation.at) < awaitReturnedAgents && slices.ContainsFunc(l.isolation.authors, isUnsuspected)
 }
 
 // interruptedAgentMaySucceed reports whether the job has only failed on agents on which its program never worked, and ran much longer on

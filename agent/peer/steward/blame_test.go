@@ -111,12 +111,21 @@ func TestBadInputFailsOnANewPCAfterTheProvenOneHasLeft(t *testing.T) {
 
 func TestIsolatedStewardAssumesThatTheJobHasWorkedElsewhere(t *testing.T) {
 	b, pcs := newTable(t, 30, 1).withRetries(2), newPCs(changesAt(time.Minute, works(10*time.Second), failsAfter(time.Second)))
-	b.l.isolatedAt = b.now
+	b.l.isolation = isolation{at: b.now, authors: []jobs.AgentID{{99}}}
 	if b.runAmong(awaitReturnedAgents-time.Minute, pcs, 0, false); b.led.Counts(b.now).Failed > 0 {
 		t.Errorf("during the wait: %+v", b.led.Counts(b.now))
 	}
 	if b.runAmong(10*time.Minute, pcs, 0, false); b.led.Counts(b.now).Open > 0 {
 		t.Errorf("after the wait: %+v", b.led.Counts(b.now))
+	}
+}
+
+func TestIsolatedStewardDoesNotWaitIfTheJobIsOnlyOpenToTheSuspect(t *testing.T) {
+	b, pcs := newTable(t, 30, 1).withRetries(2), newPCs(changesAt(time.Minute, works(10*time.Second), failsAfter(time.Second)))
+	b.runAmong(30*time.Second, pcs, 0, false)
+	b.l.isolation = isolation{at: b.now, authors: b.l.leases.lessees()}
+	if b.runAmong(10*time.Minute, pcs, 0, false); len(b.l.isolation.authors) != 1 || b.led.Counts(b.now).Open > 0 {
+		t.Errorf("%+v with the authors %v", b.led.Counts(b.now), b.l.isolation.authors)
 	}
 }
 

@@ -91,7 +91,7 @@ type lender struct {
 
 	onHold       bool // the job was held at the last exchange
 	lastExchange time.Time
-	isolatedAt   time.Time // see noteIsolation
+	isolation    isolation
 	sync         syncState
 	wake         wakeState
 

@@ -123,6 +123,29 @@ func TestFirstStewardThatBreaksAfterAPartitionFailsNoUnit(t *testing.T) {
 	})
 }
 
+// The group's only PC restarts during the job, so it may lack reports. The absent PCs cannot have run the job.
+func TestBadInputsOfAGroupOfOnePCFailWhileOtherPCsAreOff(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if u.Number >= 25 {
+				return missingLibrary(u)
+			}
+			return gridtest.Takes(10 * time.Second)(u)
+		})
+		changeGroup(g, true, g.Agents[0])
+		leaveOnlyFirstAgentOn(g)
+		j := submitToGroup(g, 30, func(m *manifest.Manifest) { m.Retries = 2 })
+		time.Sleep(25 * time.Second)
+		g.Agents[0].Stop()
+		g.Agents[0].Start()
+		time.Sleep(10 * time.Minute)
+		if s := clientStatus(g, j); s.Accepted != 25 || s.Failed != 5 {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
 // A job has 30 units. After the first ones, one PC is alone, and the units from number 15 fail there.
 func TestWhichFailuresOfALonePCMakeAJobWait(t *testing.T) {
 	testenv.Slow(t)
