@@ -169,7 +169,7 @@ func (c *unitCancellation) matching(matches func(job.Unit) bool) []uint64 {
 // describe names some units, and a single one with its values.
 func (c *unitCancellation) describe(numbers []uint64) string {
 	if len(numbers) > 1 {
-		return "units " + unitRanges(numbers)
+		return "units " + unitRanges(numbers, "")
 	}
 	return clean(timing.UnitName(numbers[0], c.values))
 }

@@ -62,6 +62,16 @@ func (d *desk) expectStopped(within string) {
 	}
 }
 
+func TestLongListOfStoppedUnitsNamesNoOtherCommand(t *testing.T) {
+	var units []uint64
+	for unit := range uint64(25) {
+		units = append(units, 2*unit)
+	}
+	if got := (&unitCancellation{}).describe(units); !strings.HasSuffix(got, " 36, 38, and 5 more") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestStoppedUnitCanBeRetried(t *testing.T) {
 	for _, key := range []string{"retries: 2", "timeout: 5h", "bundle: 4", "max_failures: 1", "group: hr"} {
 		t.Run(key, func(t *testing.T) {

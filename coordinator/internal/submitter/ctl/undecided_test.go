@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/jobs"
 )
 
 func TestNoteUndecided(t *testing.T) {
@@ -18,5 +19,28 @@ func TestNoteUndecided(t *testing.T) {
 		if got := stderr.String(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%+v: got %q", undecided, got)
 		}
+	}
+}
+
+func TestUndecidedJobWithResultsIsNotAdvisedToBeCancelled(t *testing.T) {
+	var stderr strings.Builder
+	s := gridclient.Status{Undecided: gridclient.Undecided{Waits: true}}
+	s.Accepted = 10
+	(&app{stderr: &stderr}).noteUndecided(s)
+	if got := stderr.String(); !strings.HasSuffix(got, "gridctl cancel "+s.Job.Short()+" --unit UNITS\n") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestVerificationSaysOnceThatItsChecksWaitForOtherPCs(t *testing.T) {
+	var stderr strings.Builder
+	p := checkProgress{app: &app{stderr: &stderr}}
+	s := gridclient.Status{Job: jobs.JobID{1}, Units: 4}
+	for _, waits := range []bool{false, true, true, false, true} {
+		s.Undecided.Waits = waits
+		p.update(gridclient.Poll{Statuses: []gridclient.Status{s}})
+	}
+	if p.close(); strings.Count(stderr.String(), s.Undecided.Summary()) != 1 {
+		t.Errorf("got %q", stderr.String())
 	}
 }

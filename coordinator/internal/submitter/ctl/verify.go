@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -116,6 +117,8 @@ type checkProgress struct {
 	first  jobs.JobID // of the round that is shown
 	bar    *progress
 	outage gridclient.OutageNotice
+
+	waitExplained bool // the user knows that this round waits for other PCs
 }
 
 func (p *checkProgress) update(poll gridclient.Poll) {
@@ -129,7 +132,12 @@ func (p *checkProgress) update(poll gridclient.Poll) {
 	if all[0].Job != p.first {
 		p.close()
 		p.app.say("verifying: running %s again on other PCs", count(state.total, "unit"))
-		p.first = all[0].Job
+		p.first, p.waitExplained = all[0].Job, false
+	}
+	if i := slices.IndexFunc(all, func(s gridclient.Status) bool { return s.Undecided.Waits }); i >= 0 && !p.waitExplained {
+		p.close()
+		p.app.say("%s", clean(all[i].Undecided.Summary()))
+		p.waitExplained = true
 	}
 	if p.bar == nil {
 		p.bar = p.app.startProgress("agent", &pace.Pace{})

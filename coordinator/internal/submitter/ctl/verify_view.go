@@ -116,12 +116,13 @@ func (v *verifyView) lines() []string {
 }
 
 func (f *faultyPCView) lines() []string {
+	const fullList = " (gridctl verify --json lists all)"
 	lines := []string{fmt.Sprintf("PC %s is faulty: it was wrong in %d of %s", shortKey(f.Key), f.Wrong, count(f.Compared, "compared run"))}
 	if len(f.Reported) > 0 {
-		lines = append(lines, fmt.Sprintf("  %s came from it: %s", count(len(f.Reported), "unit"), unitRanges(f.Reported)))
+		lines = append(lines, fmt.Sprintf("  %s came from it: %s", count(len(f.Reported), "unit"), unitRanges(f.Reported, fullList)))
 	}
 	if len(f.Resumed) > 0 {
-		lines = append(lines, fmt.Sprintf("  %s resumed from its checkpoints: %s", count(len(f.Resumed), "unit"), unitRanges(f.Resumed)))
+		lines = append(lines, fmt.Sprintf("  %s resumed from its checkpoints: %s", count(len(f.Resumed), "unit"), unitRanges(f.Resumed, fullList)))
 	}
 	return append(lines, "  the operator removes it with: "+f.Command)
 }
@@ -163,8 +164,8 @@ func (v *verifyView) failure(fetchAgain string) error {
 	return nil
 }
 
-// unitRanges lists ascending units such as "3-5, 9", up to a limit.
-func unitRanges(units []uint64) string {
+// unitRanges lists ascending units such as "3-5, 9", up to a limit. A shortened list ends with the hint.
+func unitRanges(units []uint64, hint string) string {
 	const maxRanges = 20
 	var ranges []string
 	for len(units) > 0 && len(ranges) < maxRanges {
@@ -179,7 +180,7 @@ func unitRanges(units []uint64) string {
 		ranges, units = append(ranges, text), units[n:]
 	}
 	if len(units) > 0 {
-		ranges = append(ranges, fmt.Sprintf("and %d more (gridctl verify --json lists all)", len(units)))
+		ranges = append(ranges, fmt.Sprintf("and %d more%s", len(units), hint))
 	}
 	return strings.Join(ranges, ", ")
 }

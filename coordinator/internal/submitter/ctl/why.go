@@ -122,7 +122,11 @@ func (a *app) noteUndecided(s gridclient.Status) {
 			a.say("  %s", line)
 		}
 	}
-	a.say("if the job itself is at fault, end it with gridctl cancel %s", s.Job.Short())
+	if s.Accepted == 0 {
+		a.say("if the job itself is at fault, end it with gridctl cancel %s", s.Job.Short())
+	} else { // A cancelled job would lose its results after an hour.
+		a.say("if their inputs are at fault, list the units with gridctl status %s --units, and end them with gridctl cancel %[1]s --unit UNITS", s.Job.Short())
+	}
 }
 
 func (a *app) noteOffline(offline why.Offline) {
