@@ -103,7 +103,7 @@ func (w *Worker) startUnits(ctx context.Context, start schedule.Start, now time.
 	})
 }
 
-// runBatch runs a slot's units until one has no result, they have taken long or written much, or the slot or the job has ended.
+// runBatch runs a slot's units until one has no result, they have taken long or written much, or the job has ended.
 func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 	bytes, began := 0, time.Now().Round(0) // The wall clock ends a batch after a suspend, so that the steward is asked first.
 	for {
@@ -121,7 +121,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		results = append(results, r)
 		bytes += r.outcome.Size()
 		if r.err != nil || r.Killed || r.Failure.Kind == jobs.FailureMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
-			ctx.Err() != nil || !w.o.Storage.Store.IsRunnable(sl.shard.id.Job) || !sl.Advance() {
+			!w.o.Storage.Store.IsRunnable(sl.shard.id.Job) || !sl.Advance() {
 			return results
 		}
 	}
