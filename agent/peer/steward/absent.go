@@ -57,13 +57,19 @@ func (s *Steward) noteIsolation(l *lender, now time.Time) {
 		return
 	}
 	if recent := s.o.Store.Lately(now); len(recent) > stewards {
-		l.isolation = isolation{at: now}
-		for _, m := range recent {
-			if l.job.MayRunOn(m.ID) {
-				l.isolation.authors = append(l.isolation.authors, m.ID)
-			}
+		// An agent that cannot be dialled is only among the members.
+		l.isolation = isolation{at: now, authors: agentsOpenTo(l.job, slices.Concat(recent, s.o.Members()))}
+	}
+}
+
+// agentsOpenTo returns the agents among some members that may run a job.
+func agentsOpenTo(job *manifest.Manifest, members []peer.Member) (agents []jobs.AgentID) {
+	for _, m := range members {
+		if m.Role == peer.Agent && job.MayRunOn(m.ID) {
+			agents = append(agents, m.ID)
 		}
 	}
+	return agents
 }
 
 // absentAgents returns the agents that a job is open to and that cannot try it now: recent members that are offline, and online

@@ -125,7 +125,8 @@ func (a *app) noteUndecided(s gridclient.Status) {
 	if s.Accepted == 0 {
 		a.say("if the job itself is at fault, end it with gridctl cancel %s", s.Job.Short())
 	} else { // A cancelled job would lose its results after an hour.
-		a.say("if their inputs are at fault, list the units with gridctl status %s --units, and end them with gridctl cancel %[1]s --unit UNITS", s.Job.Short())
+		a.say("to give up unfinished units and keep the results, list them with gridctl status %s --units, "+
+			"and end them with gridctl cancel %[1]s --unit UNITS", s.Job.Short())
 	}
 }
 
