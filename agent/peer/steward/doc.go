@@ -169,7 +169,7 @@
 // stewards exchange them after a change.
 //
 // A reference is accepted from the unit's current or last lessee, but not in the last retry if that agent got its lease only by
-// reporting progress. It is accepted from any agent if the unit has never failed and
+// reporting progress. A backup accepts it from the first steward. It is accepted from any agent if the unit has never failed and
 // another steward may have leased it. A retry does not get the checkpoints of the failed run, because they may have caused the
 // failure. The steward never reads a checkpoint; the agent that resumes from it verifies it.
 package steward

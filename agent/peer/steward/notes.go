@@ -39,6 +39,7 @@ type brought struct {
 	lent  []Run           // to whom brings them, by the same exchange: of these it had none when it came by what it brings
 
 	elsewhere bool // another steward goes before this one and knows the lessees
+	vouched   bool // that steward has sent them, so they count like those of a sync with it
 }
 
 // vet reads the notes that an agent brings and verifies those that are not here yet. Whatever is wrong with one is no
@@ -104,7 +105,7 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 	for _, n := range b.fresh {
 		bundle := m.BundleOf(n.Unit)
 		lessee := b.had(l, bundle, n.Attempt, who)
-		if open[n.Unit] && isUsable(n, m, led) && (lessee || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
+		if open[n.Unit] && isUsable(n, m, led) && (lessee || b.vouched || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
 			if n.backup = b.elsewhere; n.backup {
 				s.notes.markBackup(b.shard, n.Note)
 			}
@@ -162,7 +163,7 @@ func (s *Steward) aside(job records.Job, at place, who jobs.AgentID, b brought, 
 	defer s.mu.Unlock()
 	l := s.shards[at.shard]
 	if b.elsewhere = at.stewards[0].ID != s.o.Self; b.elsewhere {
-		l = nil
+		l, b.vouched = nil, at.stewards[0].ID == who
 	}
 	return s.withLedger(at.shard, func(led *ledger.Ledger) {
 		s.notes.prune(at.shard, job.Manifest, led, now)

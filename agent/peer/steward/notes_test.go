@@ -461,3 +461,22 @@ func TestP11FloodOfNotes(t *testing.T) {
 		t.Errorf("%d notes of a job that has ended are kept", b.total)
 	}
 }
+
+// The first steward may run a retry itself. If it crashes, only the backup has the references.
+func TestBackupTakesCheckpointsOfARetryOnlyFromTheFirstSteward(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		j, shard := b.jobAsBackup()
+		b.report(1, j, false, 8)
+		b.report(2, j, false, 9)
+		b.report(1, j, true, 0)
+		retry := func(c *record.Checkpoint) { c.Attempt = 1 }
+		b.bring(2, shard, &gridv1.ExchangeRequest{Aside: true}, b.note(b.agents[2], j, 0, 1, retry))
+		b.bring(3, shard, &gridv1.ExchangeRequest{Aside: true}, b.note(b.agents[3], j, 0, 9, retry))
+		b.only(0)
+		b.ask(1, shard, 0)
+		time.Sleep(2 * DefaultPeriod)
+		if reply := b.ask(3, shard, 10); !slices.Equal(given(t, reply), []uint64{1}) {
+			t.Errorf("leased %v with the checkpoints %v", reply.GetLend(), given(t, reply))
+		}
+	})
+}
