@@ -2,6 +2,7 @@ package gridtest_test
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -110,6 +111,35 @@ func TestP12CheckpointsOutliveTheirSteward(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Every PC runs retries. The first steward crashes, so only its backup knows of the checkpoints of the retry that ran there.
+func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
+	testenv.Slow(t)
+	const agents, warmUps = 4, 4 * gridtest.Slots
+	gridtest.Run(t, agents, func(g *gridtest.Grid) {
+		var failed sync.Map
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if u.Number < warmUps {
+				return gridtest.Takes(time.Minute)(u)
+			}
+			if _, before := failed.LoadOrStore(u.Number, true); !before {
+				return missingLibrary(u)
+			}
+			return saves(20 * time.Minute)(u)
+		})
+		j := g.Submit(warmUps+agents*gridtest.Slots, saved, func(m *manifest.Manifest) { m.Retries = 2 })
+		time.Sleep(10*time.Minute + 30*time.Second)
+		first := g.Coordinator.Stewards(j)[0]
+		unit := g.InHand(first)[0].Number
+		first.Cut()
+		before := len(j.Runs(unit))
+		reached := j.Runs(unit)[before-1].Reached
+		g.Eventually(30*time.Minute, "the unit runs elsewhere", func() bool { return len(j.Runs(unit)) > before })
+		if next := j.Runs(unit)[before]; reached < 2*every || reached-next.From > every+time.Second {
+			t.Errorf("it came to %s, and resumes from %s", reached, next.From)
+		}
+	})
 }
 
 // TestCheckpointsOutliveARestartedSteward: the first steward is back for moments only when the agent is killed that runs
