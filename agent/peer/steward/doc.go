@@ -81,7 +81,7 @@
 //     at most one such agent may be suspect. The wait ends when ten agents are failing, or four days after the first failure that no
 //     success has followed.
 //   - A steward that is not in contact with two others may lack reports, if it has taken the shard over or other agents have had leases.
-//     If the job is open to another agent, it assumes that the job has worked there, until an hour after the contact is back.
+//     It assumes that the job has worked on another agent that may run it and may return, until an hour after the contact is back.
 //
 // The steward holds a shard, and grants no new leases, when max_failures units have failed. Without that key, it does so when 20
 // units have failed and none has succeeded. Each shard counts separately; see records.Job.HeldForFailures.

@@ -39,8 +39,12 @@ type brought struct {
 	lent  []Run           // to whom brings them, by the same exchange: of these it had none when it came by what it brings
 
 	elsewhere bool // another steward goes before this one and knows the lessees
-	vouched   bool // that steward has sent them, so they count like those of a sync with it
+	fromFirst bool // that steward has sent them
 }
+
+// isVouchedRetry reports whether the first steward has sent a backup a reference of a retry. Like one from a sync, it is kept without
+// any priority, because the unit's next run may have a lower attempt number.
+func (b *brought) isVouchedRetry(n *records.Note) bool { return b.fromFirst && n.Attempt > 0 }
 
 // vet reads the notes that an agent brings and verifies those that are not here yet. Whatever is wrong with one is no
 // reason to refuse the exchange.
@@ -105,7 +109,11 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 	for _, n := range b.fresh {
 		bundle := m.BundleOf(n.Unit)
 		lessee := b.had(l, bundle, n.Attempt, who)
-		if open[n.Unit] && isUsable(n, m, led) && (lessee || b.vouched || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
+		switch {
+		case !open[n.Unit] || !isUsable(n, m, led):
+		case b.isVouchedRetry(n.Note):
+			s.notes.add(n)
+		case lessee || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside):
 			if n.backup = b.elsewhere; n.backup {
 				s.notes.markBackup(b.shard, n.Note)
 			}
@@ -115,7 +123,7 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 	}
 	for _, n := range b.known {
 		switch {
-		case n.Author != who:
+		case n.Author != who, b.isVouchedRetry(n):
 		case b.elsewhere:
 			s.notes.markBackup(b.shard, n)
 		case b.had(l, m.BundleOf(n.Unit), n.Attempt, who):
@@ -163,7 +171,7 @@ func (s *Steward) aside(job records.Job, at place, who jobs.AgentID, b brought, 
 	defer s.mu.Unlock()
 	l := s.shards[at.shard]
 	if b.elsewhere = at.stewards[0].ID != s.o.Self; b.elsewhere {
-		l, b.vouched = nil, at.stewards[0].ID == who
+		l, b.fromFirst = nil, at.stewards[0].ID == who
 	}
 	return s.withLedger(at.shard, func(led *ledger.Ledger) {
 		s.notes.prune(at.shard, job.Manifest, led, now)

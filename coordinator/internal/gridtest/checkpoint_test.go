@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -131,7 +132,11 @@ func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
 		j := g.Submit(warmUps+agents*gridtest.Slots, saved, func(m *manifest.Manifest) { m.Retries = 2 })
 		time.Sleep(10*time.Minute + 30*time.Second)
 		first := g.Coordinator.Stewards(j)[0]
-		unit := g.InHand(first)[0].Number
+		runs := g.InHand(first)
+		if len(runs) == 0 {
+			t.Fatal("the first steward runs no unit")
+		}
+		unit := slices.MinFunc(runs, func(a, b gridtest.UnitRun) int { return cmp.Compare(a.Number, b.Number) }).Number
 		first.Cut()
 		before := len(j.Runs(unit))
 		reached := j.Runs(unit)[before-1].Reached
