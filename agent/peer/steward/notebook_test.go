@@ -102,3 +102,48 @@ func TestP11ForgedReferencesDoNotDisplaceThoseOfARetry(t *testing.T) {
 		}
 	})
 }
+
+// The first steward may run a retry itself. If it crashes, only the backup has the references.
+func TestBackupTakesCheckpointsOfARetryOnlyFromTheFirstSteward(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		j, shard := b.jobAsBackup()
+		b.report(1, j, false, 8)
+		b.report(2, j, false, 9)
+		b.report(1, j, true, 0)
+		retry := func(c *record.Checkpoint) { c.Attempt = 1 }
+		b.bring(2, shard, &gridv1.ExchangeRequest{Aside: true}, b.note(b.agents[2], j, 0, 1, retry))
+		b.bring(3, shard, &gridv1.ExchangeRequest{Aside: true}, b.note(b.agents[3], j, 0, 9, retry))
+		b.only(0)
+		b.ask(1, shard, 0)
+		time.Sleep(2 * DefaultPeriod)
+		if reply := b.ask(3, shard, 10); !slices.Equal(given(t, reply), []uint64{1}) {
+			t.Errorf("leased %v with the checkpoints %v", reply.GetLend(), given(t, reply))
+		}
+	})
+}
+
+// After a takeover, the failure before a retry may be excused, so that the next run has a lower attempt number.
+func TestCheckpointsOfARetryFromTheFirstStewardDoNotDisplaceThoseOfALaterRun(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		j, shard := b.jobAsBackup()
+		b.report(3, j, false, 9)
+		b.report(1, j, true, 0)
+		retry := func(c *record.Checkpoint) { c.Attempt = 1 }
+		older, newer := b.note(b.agents[2], j, 0, 7, retry), b.note(b.agents[2], j, 0, 8, retry)
+		for range 2 { // References are sent again every minute.
+			b.bring(2, shard, &gridv1.ExchangeRequest{Aside: true}, older, newer)
+		}
+		b.only(0)
+		b.ask(3, shard, 0)
+		time.Sleep(2 * DefaultPeriod)
+		leased := b.ask(3, shard, 1).GetLend()
+		if len(leased) != 1 || leased[0].GetFirst() != 0 || leased[0].GetAttempt() != 0 {
+			t.Fatalf("leased %v", leased)
+		}
+		b.bring(3, shard, &gridv1.ExchangeRequest{Held: leased}, b.note(b.agents[3], j, 0, 1))
+		b.ask(3, shard, 0)
+		if reply := b.ask(3, shard, 1); !slices.Equal(given(t, reply), []uint64{1}) {
+			t.Errorf("leased %v with the checkpoints %v", reply.GetLend(), given(t, reply))
+		}
+	})
+}

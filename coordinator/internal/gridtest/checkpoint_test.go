@@ -117,7 +117,7 @@ func TestP12CheckpointsOutliveTheirSteward(t *testing.T) {
 // Every PC runs retries. The first steward crashes, so only its backup knows of the checkpoints of the retry that ran there.
 func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
 	testenv.Slow(t)
-	const agents, warmUps = 4, 4 * gridtest.Slots
+	const agents, warmUps = 4, 4 * gridtest.Slots // Each PC succeeds first, so that its failures count.
 	gridtest.Run(t, agents, func(g *gridtest.Grid) {
 		var failed sync.Map
 		g.Work(func(u gridtest.Unit) gridtest.Result {
@@ -142,7 +142,7 @@ func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
 		reached := j.Runs(unit)[before-1].Reached
 		g.Eventually(30*time.Minute, "the unit runs elsewhere", func() bool { return len(j.Runs(unit)) > before })
 		if next := j.Runs(unit)[before]; reached < 2*every || reached-next.From > every+time.Second {
-			t.Errorf("it came to %s, and resumes from %s", reached, next.From)
+			t.Errorf("the unit reached %s, and resumed from %s", reached, next.From)
 		}
 	})
 }
