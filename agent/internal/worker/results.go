@@ -157,6 +157,9 @@ func (w *Worker) failTrial(s *shard, saver *checkpoints.Saver, r *result, now ti
 		s.link.MarkChanged()
 	}
 	w.discardRun(s, saver, r, now)
+	if saver != nil {
+		saver.Discard()
+	}
 }
 
 // isQuietExit reports whether a run failed only by its exit code 1, and wrote nothing to standard error.

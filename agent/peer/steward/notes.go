@@ -81,6 +81,20 @@ func (s *Steward) vet(shard jobs.ShardID, m *manifest.Manifest, who jobs.AgentID
 	return b
 }
 
+// discardNotes forgets an agent's own checkpoints of some units.
+func (s *Steward) discardNotes(shard jobs.ShardID, author jobs.AgentID, units []uint64) {
+	if len(units) == 0 {
+		return
+	}
+	units = slices.Sorted(slices.Values(units[:min(len(units), MaxLease)]))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.notes.dropShard(shard, func(n *note) bool {
+		_, named := slices.BinarySearch(units, n.Unit)
+		return named && n.Author == author
+	})
+}
+
 // refused logs why a note is refused, at most once in refusedEvery: whoever brings it can bring any number.
 func (s *Steward) refused(shard jobs.ShardID, who jobs.AgentID, why error) {
 	now := time.Now()

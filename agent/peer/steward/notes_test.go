@@ -239,6 +239,29 @@ func TestNotesOfAnExcusedFailure(t *testing.T) {
 	})
 }
 
+func TestOnlyTheAuthorWithdrawsCheckpoints(t *testing.T) {
+	for name, c := range map[string]struct {
+		by    int
+		units []uint64
+		want  []uint64
+	}{
+		"the author":    {by: 1, units: []uint64{5, 0}},
+		"another unit":  {by: 1, units: []uint64{5}, want: []uint64{8, 7}},
+		"another agent": {by: 3, units: []uint64{0}, want: []uint64{8, 7}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBench(t, func(t *testing.T, b *bench) {
+				j, shard := b.lentJob()
+				b.bring(1, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[1], j, 0, 7), b.note(b.agents[1], j, 0, 8))
+				b.bring(c.by, shard, &gridv1.ExchangeRequest{DiscardedCheckpoints: c.units})
+				if reply := b.ask(2, shard, 10); count(reply.GetLend()) != 10 || !slices.Equal(given(t, reply), c.want) {
+					t.Errorf("leased %v with the checkpoints %v, want %v", reply.GetLend(), given(t, reply), c.want)
+				}
+			})
+		})
+	}
+}
+
 // TestP11ForgedNotes: nothing is kept that an agent of this grid did not sign, of a unit that there is; and whatever is
 // wrong with a note does not keep its bringer from its exchange.
 func TestP11ForgedNotes(t *testing.T) {

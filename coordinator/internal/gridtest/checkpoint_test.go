@@ -147,6 +147,38 @@ func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
 	})
 }
 
+// Without retries, a failure before the job's first success is a trial. The ledger never hears of it.
+func TestUnitStartsFromTheBeginningAfterAFailedTrial(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		var failed atomic.Bool
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if failed.Swap(true) {
+				return saves(20 * time.Minute)(u)
+			}
+			failure := missingLibrary(u)
+			failure.Takes, failure.Saves = 10*time.Minute+30*time.Second, true
+			return failure
+		})
+		j := g.Submit(1, saved, func(m *manifest.Manifest) { m.Retries, m.Copies = 0, manifest.NoCopies })
+		second, _ := goesOn(g, j, 1, 15*time.Minute)
+		if !j.Runs(0)[0].Failed || second.From != 0 {
+			t.Fatalf("the runs are %+v", j.Runs(0))
+		}
+
+		// The failed run's references have higher sequences. They must not displace the new ones at the backup.
+		time.Sleep(3*time.Minute + 30*time.Second)
+		first := g.Coordinator.Stewards(j)[0]
+		first.Cut()
+		if second.On != first {
+			second.On.Cut()
+		}
+		if third, _ := goesOn(g, j, 2, 10*time.Minute); third.Of != second.ID {
+			t.Errorf("the runs are %+v", j.Runs(0))
+		}
+	})
+}
+
 // TestCheckpointsOutliveARestartedSteward: the first steward is back for moments only when the agent is killed that runs
 // the unit, and which did not get to tell it anything since: another steward did.
 func TestCheckpointsOutliveARestartedSteward(t *testing.T) {

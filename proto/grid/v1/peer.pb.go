@@ -1017,9 +1017,11 @@ type ExchangeRequest struct {
 	// Only with aside, from another steward of the shard.
 	RunLog *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
 	// Of the held bundles that started at least ten seconds ago. Older agents leave it out.
-	Progress      []*RunProgress `protobuf:"bytes,22,rep,name=progress,proto3" json:"progress,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Progress []*RunProgress `protobuf:"bytes,22,rep,name=progress,proto3" json:"progress,omitempty"`
+	// Units that have failed on this agent under a trial lease. The steward forgets the agent's earlier checkpoints of them.
+	DiscardedCheckpoints []uint64 `protobuf:"varint,23,rep,packed,name=discarded_checkpoints,json=discardedCheckpoints,proto3" json:"discarded_checkpoints,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ExchangeRequest) Reset() {
@@ -1174,6 +1176,13 @@ func (x *ExchangeRequest) GetRunLog() *RunLog {
 func (x *ExchangeRequest) GetProgress() []*RunProgress {
 	if x != nil {
 		return x.Progress
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetDiscardedCheckpoints() []uint64 {
+	if x != nil {
+		return x.DiscardedCheckpoints
 	}
 	return nil
 }
@@ -5063,7 +5072,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\tPullReply\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\x9b\x05\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\xd0\x05\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -5087,7 +5096,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\vnot_started\x18\x14 \x01(\bR\n" +
 	"notStarted\x12(\n" +
 	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\x120\n" +
-	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\"\x97\x02\n" +
+	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\x123\n" +
+	"\x15discarded_checkpoints\x18\x17 \x03(\x04R\x14discardedCheckpoints\"\x97\x02\n" +
 	"\vRunProgress\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12#\n" +
 	"\rcheckpoint_ms\x18\x02 \x01(\x04R\fcheckpointMs\x12\x17\n" +

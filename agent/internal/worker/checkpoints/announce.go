@@ -26,6 +26,12 @@ type announcement struct {
 	at   time.Time
 }
 
+// withdrawal tells the first steward or its backup to forget this agent's references of a unit.
+type withdrawal struct {
+	unit     uint64
+	atBackup bool
+}
+
 // unannounced returns the checkpoints that a steward should get, starting with those it has not had for the longest.
 func (m *Manager) unannounced(s *Shard, to jobs.AgentID, now time.Time) []*saved {
 	var list []*saved
@@ -39,7 +45,8 @@ func (m *Manager) unannounced(s *Shard, to jobs.AgentID, now time.Time) []*saved
 	return list[:min(len(list), steward.MaxNotes/generations)]
 }
 
-// Announce adds the references that a steward lacks to a request. Call confirm when the steward has answered.
+// Announce adds the references that a steward lacks, and those that it must forget, to a request. Call confirm when the steward has
+// answered.
 func (m *Manager) Announce(req *gridv1.ExchangeRequest, s *Shard, to jobs.AgentID, now time.Time) (confirm func(at time.Time)) {
 	sent := map[*saved]*records.Note{}
 	for _, own := range m.unannounced(s, to, now) {
@@ -48,7 +55,15 @@ func (m *Manager) Announce(req *gridv1.ExchangeRequest, s *Shard, to jobs.AgentI
 			req.Checkpoints = append(req.Checkpoints, n.ToProto())
 		}
 	}
+	for w := range s.withdrawals {
+		if w.atBackup == req.GetAside() {
+			req.DiscardedCheckpoints = append(req.DiscardedCheckpoints, w.unit)
+		}
+	}
 	return func(at time.Time) {
+		for _, unit := range req.GetDiscardedCheckpoints() {
+			delete(s.withdrawals, withdrawal{unit: unit, atBackup: req.GetAside()})
+		}
 		for own, note := range sent {
 			if own.announced == nil || len(own.announced) > maxAnnounced {
 				own.announced = map[jobs.AgentID]announcement{}
@@ -68,7 +83,7 @@ type Backup struct {
 // BackupCall returns the call that brings a shard's backup steward up to date, or nil if none is needed. The backup is the
 // first steward that is neither the one that grants the leases nor this agent.
 func (m *Manager) BackupCall(s *Shard, now time.Time) *Backup {
-	if len(m.own) == 0 {
+	if len(m.own) == 0 && len(s.withdrawals) == 0 {
 		return nil
 	}
 	stewards := m.o.Stewards.Of(s.ID)
@@ -77,16 +92,16 @@ func (m *Manager) BackupCall(s *Shard, now time.Time) *Backup {
 		return nil
 	}
 	call := &Backup{To: stewards[i], Request: &gridv1.ExchangeRequest{Shard: records.ShardToProto(s.ID), Aside: true}}
-	if call.confirm = m.Announce(call.Request, s, call.To.ID, now); len(call.Request.Checkpoints) == 0 {
+	call.confirm = m.Announce(call.Request, s, call.To.ID, now)
+	if len(call.Request.GetCheckpoints()) == 0 && len(call.Request.GetDiscardedCheckpoints()) == 0 {
 		return nil
 	}
 	return call
 }
 
 func (m *Manager) announceToBackups(now time.Time) {
-	for _, own := range m.own {
-		s := m.shards[own.shard]
-		if s == nil || now.Before(s.backupAt) {
+	for _, s := range m.shards {
+		if now.Before(s.backupAt) {
 			continue
 		}
 		s.backupAt = now.Add(m.o.Stewards.Lease.Period)

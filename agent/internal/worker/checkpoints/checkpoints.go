@@ -7,7 +7,7 @@
 // The agent that leases the unit next gets the references from its steward. It verifies them, fetches the parts, and resumes
 // from the newest valid checkpoint, or starts over. A steward can hide checkpoints or offer old ones, but cannot forge any.
 //
-// Checkpoints are deleted when their unit is in a durable report, a steward says that it is closed, or its job ends.
+// Checkpoints are deleted when their unit is in a durable report or fails a trial, a steward says that it is closed, or its job ends.
 //
 // Only the worker's goroutine may use a Manager.
 package checkpoints
@@ -97,6 +97,8 @@ type Shard struct {
 
 	offered  map[uint64][]*records.Note // by leased unit; not verified
 	backupAt time.Time                  // the next announcement to the backup steward
+	// withdrawals are the discarded checkpoints that a steward has yet to learn of.
+	withdrawals map[withdrawal]bool
 }
 
 // saved is this agent's checkpoints of one unit.
@@ -160,7 +162,7 @@ func (m *Manager) CancelTransfers() { m.cancelTransfers() }
 
 // OpenShard registers a shard. If there are checkpoints from before a restart, its steward gets them soon.
 func (m *Manager) OpenShard(s *Shard, now time.Time) {
-	m.shards[s.ID] = s
+	m.shards[s.ID], s.withdrawals = s, map[withdrawal]bool{}
 	for unit, own := range m.own {
 		if job := s.Job.Manifest; unit.Job == s.ID.Job {
 			own.shard, own.announced = jobs.ShardID{Job: unit.Job, Shard: job.ShardOf(job.BundleOf(unit.Unit))}, nil

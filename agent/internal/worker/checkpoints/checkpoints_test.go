@@ -156,6 +156,31 @@ func TestAnnouncements(t *testing.T) {
 	expect("with very many", a, now, steward.MaxNotes/generations)
 }
 
+func TestDiscardedCheckpointsAreWithdrawnFromBothStewards(t *testing.T) {
+	f := newFixture(t)
+	sv, now := f.NewSaver(f.shard, f.unit), time.Now()
+	f.record(sv, []*records.Note{f.note(0, 1)})
+	sv.Discard()
+	if next := f.NewSaver(f.shard, f.unit); len(next.candidates) > 0 {
+		t.Errorf("the next run resumes from %v", sequences(next.candidates))
+	}
+	for _, toBackup := range []bool{false, true} {
+		for i, want := range [][]uint64{{0}, {0}, nil} {
+			req := &gridv1.ExchangeRequest{Aside: toBackup}
+			confirm := f.Announce(req, f.shard, jobs.AgentID{1}, now)
+			if len(req.GetCheckpoints()) > 0 || !slices.Equal(req.GetDiscardedCheckpoints(), want) {
+				t.Errorf("request %d with toBackup=%v is %v", i, toBackup, req)
+			}
+			if i > 0 { // The first request gets no answer.
+				confirm(now)
+			}
+		}
+	}
+	if f.record(sv, []*records.Note{f.note(0, 2)}); f.own[f.id(0)] != nil {
+		t.Error("a checkpoint that was still being stored is kept")
+	}
+}
+
 func TestCandidatesAreTriedNewestFirst(t *testing.T) {
 	f := newFixture(t)
 	foreign := f.note(0, 99)

@@ -19,6 +19,21 @@ func (m *Manager) Delete(unit jobs.UnitID) {
 	}
 }
 
+// Discard deletes the checkpoints of a run whose failure is not reported, because they may be its cause. No ledger tells the
+// stewards of that failure, so the next announcements withdraw the references.
+func (sv *Saver) Discard() {
+	sv.Finished()
+	if sv.m.own[sv.unit] == nil {
+		return
+	}
+	sv.m.Delete(sv.unit)
+	sv.m.startDeletions() // Neither the next announcement nor the next run may see them.
+	s := sv.shard
+	s.withdrawals[withdrawal{unit: sv.unit.Unit}] = true
+	s.withdrawals[withdrawal{unit: sv.unit.Unit, atBackup: true}] = true
+	s.backupAt = time.Time{}
+}
+
 func (m *Manager) startDeletions() {
 	for job, all := range unitsByJob(m.toDelete) {
 		for units := range slices.Chunk(all, maxDeletedAtOnce) {
