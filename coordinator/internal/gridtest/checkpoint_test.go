@@ -179,6 +179,23 @@ func TestUnitStartsFromTheBeginningAfterAFailedTrial(t *testing.T) {
 	})
 }
 
+func TestUnitResumesAfterATrialThatLackedMemory(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		var failed atomic.Bool
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if failed.Swap(true) {
+				return saves(20 * time.Minute)(u)
+			}
+			return gridtest.Result{Takes: 10*time.Minute + 30*time.Second, Saves: true, Failure: jobs.Failure{Kind: jobs.FailureMemory}}
+		})
+		j := g.Submit(1, saved, func(m *manifest.Manifest) { m.Retries, m.Copies = 0, manifest.NoCopies })
+		if next, _ := goesOn(g, j, 1, 15*time.Minute); next.On == j.Runs(0)[0].On || next.From != 10*time.Minute {
+			t.Errorf("the runs are %+v", j.Runs(0))
+		}
+	})
+}
+
 // TestCheckpointsOutliveARestartedSteward: the first steward is back for moments only when the agent is killed that runs
 // the unit, and which did not get to tell it anything since: another steward did.
 func TestCheckpointsOutliveARestartedSteward(t *testing.T) {

@@ -31,6 +31,7 @@ func (sv *Saver) Discard() {
 	s := sv.shard
 	s.withdrawals[withdrawal{unit: sv.unit.Unit}] = true
 	s.withdrawals[withdrawal{unit: sv.unit.Unit, atBackup: true}] = true
+	s.Link.MarkChanged()
 	s.backupAt = time.Time{}
 }
 
