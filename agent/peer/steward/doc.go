@@ -175,6 +175,6 @@
 // agents' checkpoints usable, even one from which the failed run had resumed, so that a broken PC does not undo their work. The steward
 // never reads a checkpoint; the agent that resumes from it verifies it.
 //
-// Only the steward that leased a retry knows its attempt number. If the failure before it was excused and counts by now, the next
-// steward leases an interrupted retry under a higher number, so that it starts from the beginning.
+// Only the steward that leased a retry knows its attempt number. If an excused failure has begun to count when the stewards
+// change, an interrupted retry gets a higher number, and therefore starts from the beginning.
 package steward

@@ -69,7 +69,7 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		s.answerArchived(at.shard, ask, req.GetCheckpoints(), reply)
 		return reply, nil
 	}
-	s.discardNotes(at.shard, agent, req.GetDiscardedCheckpoints())
+	s.dropDiscardedCheckpoints(at.shard, agent, req.GetDiscardedCheckpoints())
 	checkpoints := s.vet(at.shard, job.Manifest, agent, req.GetCheckpoints())
 	if req.GetAside() {
 		if at.keptBy(agent) {

@@ -81,8 +81,8 @@ func (s *Steward) vet(shard jobs.ShardID, m *manifest.Manifest, who jobs.AgentID
 	return b
 }
 
-// discardNotes forgets an agent's own checkpoints of some units.
-func (s *Steward) discardNotes(shard jobs.ShardID, author jobs.AgentID, units []uint64) {
+// dropDiscardedCheckpoints removes the references to an agent's own checkpoints of some units.
+func (s *Steward) dropDiscardedCheckpoints(shard jobs.ShardID, author jobs.AgentID, units []uint64) {
 	if len(units) == 0 {
 		return
 	}

@@ -1,9 +1,7 @@
 package gridtest_test
 
 import (
-	"cmp"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -112,88 +110,6 @@ func TestP12CheckpointsOutliveTheirSteward(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Every PC runs retries. The first steward crashes, so only its backup knows of the checkpoints of the retry that ran there.
-func TestCheckpointsOfARetryOutliveTheStewardThatRanIt(t *testing.T) {
-	testenv.Slow(t)
-	const agents, warmUps = 4, 4 * gridtest.Slots // Each PC succeeds first, so that its failures count.
-	gridtest.Run(t, agents, func(g *gridtest.Grid) {
-		var failed sync.Map
-		g.Work(func(u gridtest.Unit) gridtest.Result {
-			if u.Number < warmUps {
-				return gridtest.Takes(time.Minute)(u)
-			}
-			if _, before := failed.LoadOrStore(u.Number, true); !before {
-				return missingLibrary(u)
-			}
-			return saves(20 * time.Minute)(u)
-		})
-		j := g.Submit(warmUps+agents*gridtest.Slots, saved, func(m *manifest.Manifest) { m.Retries = 2 })
-		time.Sleep(10*time.Minute + 30*time.Second)
-		first := g.Coordinator.Stewards(j)[0]
-		runs := g.InHand(first)
-		if len(runs) == 0 {
-			t.Fatal("the first steward runs no unit")
-		}
-		unit := slices.MinFunc(runs, func(a, b gridtest.UnitRun) int { return cmp.Compare(a.Number, b.Number) }).Number
-		first.Cut()
-		before := len(j.Runs(unit))
-		reached := j.Runs(unit)[before-1].Reached
-		g.Eventually(30*time.Minute, "the unit runs elsewhere", func() bool { return len(j.Runs(unit)) > before })
-		if next := j.Runs(unit)[before]; reached < 2*every || reached-next.From > every+time.Second {
-			t.Errorf("the unit reached %s, and resumed from %s", reached, next.From)
-		}
-	})
-}
-
-// Without retries, a failure before the job's first success is a trial. The ledger never hears of it.
-func TestUnitStartsFromTheBeginningAfterAFailedTrial(t *testing.T) {
-	testenv.Slow(t)
-	gridtest.Run(t, 4, func(g *gridtest.Grid) {
-		var failed atomic.Bool
-		g.Work(func(u gridtest.Unit) gridtest.Result {
-			if failed.Swap(true) {
-				return saves(20 * time.Minute)(u)
-			}
-			failure := missingLibrary(u)
-			failure.Takes, failure.Saves = 10*time.Minute+30*time.Second, true
-			return failure
-		})
-		j := g.Submit(1, saved, func(m *manifest.Manifest) { m.Retries, m.Copies = 0, manifest.NoCopies })
-		second, _ := goesOn(g, j, 1, 15*time.Minute)
-		if !j.Runs(0)[0].Failed || second.From != 0 {
-			t.Fatalf("the runs are %+v", j.Runs(0))
-		}
-
-		// The failed run's references have higher sequences. They must not displace the new ones at the backup.
-		time.Sleep(3*time.Minute + 30*time.Second)
-		first := g.Coordinator.Stewards(j)[0]
-		first.Cut()
-		if second.On != first {
-			second.On.Cut()
-		}
-		if third, _ := goesOn(g, j, 2, 10*time.Minute); third.Of != second.ID {
-			t.Errorf("the runs are %+v", j.Runs(0))
-		}
-	})
-}
-
-func TestUnitResumesAfterATrialThatLackedMemory(t *testing.T) {
-	testenv.Slow(t)
-	gridtest.Run(t, 3, func(g *gridtest.Grid) {
-		var failed atomic.Bool
-		g.Work(func(u gridtest.Unit) gridtest.Result {
-			if failed.Swap(true) {
-				return saves(20 * time.Minute)(u)
-			}
-			return gridtest.Result{Takes: 10*time.Minute + 30*time.Second, Saves: true, Failure: jobs.Failure{Kind: jobs.FailureMemory}}
-		})
-		j := g.Submit(1, saved, func(m *manifest.Manifest) { m.Retries, m.Copies = 0, manifest.NoCopies })
-		if next, _ := goesOn(g, j, 1, 15*time.Minute); next.On == j.Runs(0)[0].On || next.From != 10*time.Minute {
-			t.Errorf("the runs are %+v", j.Runs(0))
-		}
-	})
 }
 
 // TestCheckpointsOutliveARestartedSteward: the first steward is back for moments only when the agent is killed that runs

@@ -26,7 +26,7 @@ type announcement struct {
 	at   time.Time
 }
 
-// withdrawal tells the first steward or its backup to forget this agent's references of a unit.
+// withdrawal is a request to the first steward or its backup to drop this agent's references of a unit.
 type withdrawal struct {
 	unit     uint64
 	atBackup bool

@@ -7,7 +7,8 @@
 // The agent that leases the unit next gets the references from its steward. It verifies them, fetches the parts, and resumes
 // from the newest valid checkpoint, or starts over. A steward can hide checkpoints or offer old ones, but cannot forge any.
 //
-// Checkpoints are deleted when their unit is in a durable report or fails a trial, a steward says that it is closed, or its job ends.
+// Checkpoints are deleted when their unit is in a durable report, a steward reports it as closed, or its job ends. The worker also
+// discards them after a failed trial.
 //
 // Only the worker's goroutine may use a Manager.
 package checkpoints

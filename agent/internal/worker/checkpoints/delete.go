@@ -19,8 +19,8 @@ func (m *Manager) Delete(unit jobs.UnitID) {
 	}
 }
 
-// Discard deletes the checkpoints of a run whose failure is not reported, because they may be its cause. No ledger tells the
-// stewards of that failure, so the next announcements withdraw the references.
+// Discard deletes the checkpoints of a run whose failure is not reported, because they may be its cause. That failure is not in
+// the stewards' ledgers, so the next announcements withdraw the references.
 func (sv *Saver) Discard() {
 	sv.Finished()
 	if sv.m.own[sv.unit] == nil {
