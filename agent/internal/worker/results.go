@@ -157,7 +157,8 @@ func (w *Worker) failTrial(s *shard, saver *checkpoints.Saver, r *result, now ti
 		s.link.MarkChanged()
 	}
 	w.discardRun(s, saver, r, now)
-	if saver != nil && r.Failure.Kind != jobs.FailureMemory { // A larger PC may finish the unit from its checkpoint.
+	mayResumeOnLargerPC := r.Failure.Kind == jobs.FailureMemory && s.job.Manifest.MemoryGrows()
+	if saver != nil && !mayResumeOnLargerPC {
 		saver.Discard()
 	}
 }

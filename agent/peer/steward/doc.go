@@ -171,9 +171,10 @@
 // A reference is accepted from the unit's current or last lessee, but not in the last retry if that agent got its lease only by
 // reporting progress. A backup accepts it from the first steward. It is accepted from any agent if the unit has never failed and
 // another steward may have leased it. A retry does not get the checkpoints of the failed run, because they may have caused the
-// failure. After a failed trial, their author withdraws them, unless the unit lacked memory. A failure that does not count leaves other
-// agents' checkpoints usable, even one from which the failed run had resumed, so that a broken PC does not undo their work. The steward
-// never reads a checkpoint; the agent that resumes from it verifies it.
+// failure. After a failed trial, their author withdraws them, unless a larger PC may give the unit more memory. That exception does
+// not apply to reported failures. A failure that does not count leaves other agents' checkpoints usable, even one from which the failed run
+// had resumed, so that a broken PC does not undo their work. The steward never reads a checkpoint; the agent that resumes from it
+// verifies it.
 //
 // Only the steward that leased a retry knows its attempt number. If an excused failure has begun to count when the stewards
 // change, an interrupted retry gets a higher number, and therefore starts from the beginning.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -87,11 +88,32 @@ func TestUnitStartsFromTheBeginningAfterAFailedTrial(t *testing.T) {
 	})
 }
 
-func TestUnitResumesAfterATrialThatLackedMemory(t *testing.T) {
+func TestUnitStartsFromTheBeginningAfterATrialExceedsAFixedMemoryLimit(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
-		if _, second := failTrial(g, jobs.Failure{Kind: jobs.FailureMemory}); second.From != 10*every {
+		if _, second := failTrial(g, jobs.Failure{Kind: jobs.FailureMemory}); second.From != 0 {
 			t.Errorf("the second run resumed from %s", second.From)
+		}
+	})
+}
+
+func TestLargerPCResumesATrialThatLackedMemory(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		addNativePCs(g, 2, 1, gibibyte)
+		large := g.Agents[1]
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			r := saves(21 * every)(u)
+			r.Memory = 3 * gibibyte // after half of its time
+			return r
+		})
+		j := g.Submit(1, defaultLimits, saved, func(m *manifest.Manifest) { m.Retries, m.Copies = 0, manifest.NoCopies })
+		if first, _ := goesOn(g, j, 0, time.Minute); first.On == large {
+			large = g.Agents[0]
+		}
+		large.Offer(agent.Offer{Slots: 1, Memory: 8 * gibibyte})
+		if second, _ := goesOn(g, j, 1, 15*time.Minute); second.On != large || second.From != 10*every {
+			t.Errorf("the runs are %+v", j.Runs(0))
 		}
 	})
 }

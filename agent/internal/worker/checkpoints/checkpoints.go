@@ -8,7 +8,7 @@
 // from the newest valid checkpoint, or starts over. A steward can hide checkpoints or offer old ones, but cannot forge any.
 //
 // Checkpoints are deleted when their unit is in a durable report, a steward reports it as closed, or its job ends. The worker also
-// discards them after a failed trial.
+// discards them after a failed trial, unless a PC with more memory may resume the unit.
 //
 // Only the worker's goroutine may use a Manager.
 package checkpoints
