@@ -15,10 +15,7 @@ import (
 	"idlegrid/agent/executor/internal/sandbox"
 )
 
-const (
-	scratchPrefix = "idlegrid-units-"
-	scratchLock   = "idlegrid.lock"
-)
+const scratchLock = "idlegrid.lock"
 
 // scratch is a pool's private folder for working files. It is locked while the pool lives, so that a later pool can
 // tell the folders of killed processes and delete them.
@@ -62,7 +59,7 @@ func (s *scratch) create() error {
 	if parent, err = filepath.EvalSymlinks(parent); err != nil { // the self-test needs the real path
 		return err
 	}
-	path, err := os.MkdirTemp(parent, scratchPrefix)
+	path, err := sandbox.NewParent(parent)
 	if err != nil {
 		return err
 	}
@@ -77,7 +74,7 @@ func (s *scratch) create() error {
 func sweepScratch(parent string) error {
 	entries, err := os.ReadDir(parent)
 	for _, e := range entries {
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), scratchPrefix) {
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), sandbox.ParentPrefix) {
 			continue
 		}
 		lock := flock.New(filepath.Join(parent, e.Name(), scratchLock))

@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -27,12 +26,6 @@ var userenv = windows.NewLazySystemDLL("userenv.dll")
 
 // profileLock serialises the creation and deletion of profiles, which change the same registry keys and folder.
 var profileLock sync.Mutex
-
-// profileName returns the name of the AppContainer of a sandbox's folder. It is short, because it becomes part of TEMP.
-func profileName(dir string) string {
-	sum := sha256.Sum256([]byte(filepath.Base(filepath.Dir(dir)) + filepath.Base(dir)))
-	return fmt.Sprintf("idlegrid.%x", sum[:8])
-}
 
 // callUserenv calls a function that returns an HRESULT.
 //
@@ -91,7 +84,7 @@ func openContainer(setup *gridv1.ExecutorSandbox, p paths) (*container, error) {
 	if _, err := c.addCapability(capability.System); err != nil {
 		return nil, err
 	}
-	own, err := c.addCapability(profileName(setup.GetFolder()))
+	own, err := c.addCapability(uniqueName(setup.GetFolder()))
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +92,7 @@ func openContainer(setup *gridv1.ExecutorSandbox, p paths) (*container, error) {
 	return c, errors.Join(
 		grantFolder(p.writable, allow(own, modifyAccess, contentsOnly)),
 		grantFolder(filepath.Dir(p.stop), allow(own, readAccess, withContents)),
-		c.addEnvironment(setup), c.addDesktop(profileName(setup.GetFolder()), own),
+		c.addEnvironment(setup), c.addDesktop(uniqueName(setup.GetFolder()), own),
 	)
 }
 

@@ -54,14 +54,16 @@ func (c *container) addStation() (name string, err error) {
 	return name, grant(windows.Handle(station), windows.SE_WINDOW_OBJECT, allow(sid, stationAccess, windows.NO_INHERITANCE))
 }
 
-// createDesktop admits the system, this account and one container. The handle stays open until this process ends.
+// createDesktop admits the system, this account and one container. The desktop gets the container's low integrity level, because
+// a process may not write to an object of a higher level whatever the access list says. The handle stays open until this process
+// ends.
 func createDesktop(name string, container *windows.SID) error {
 	account, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
 		return err
 	}
 	descriptor, err := windows.SecurityDescriptorFromString(
-		fmt.Sprintf("D:(A;;%#[1]x;;;SY)(A;;%#[1]x;;;%[2]s)(A;;%#[1]x;;;%[3]s)", desktopAccess, account.User.Sid, container))
+		fmt.Sprintf("D:(A;;%#[1]x;;;SY)(A;;%#[1]x;;;%[2]s)(A;;%#[1]x;;;%[3]s)S:(ML;;NW;;;LW)", desktopAccess, account.User.Sid, container))
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func TestSubprocessesGetFullSpeed(t *testing.T) {
 
 // subprocessID returns the ID of the helper "tick", or 0 if it has not started.
 func subprocessID(scratch string) (pid uint32) {
-	files, _ := filepath.Glob(scratch + "/*/*/writable/tmp/pid-*")
+	files, _ := filepath.Glob(scratch + "/*/*/w/tmp/pid-*")
 	for _, file := range files {
 		fmt.Sscanf(filepath.Base(file), "pid-%d", &pid)
 	}

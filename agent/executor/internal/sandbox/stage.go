@@ -21,12 +21,10 @@ import (
 // agent never follows a path that a unit has made.
 const (
 	stagedPart   = "staged"
-	writablePart = "writable"
+	writablePart = "w" // short; see stageNameLength
 	// inputsPart is the folder in the staged part that units see as InputDir.
 	inputsPart = "in"
 )
-
-const stagePrefix = "sandbox-"
 
 // copyBudget is how many bytes of a unit's own files are copied. All other files are hard links where possible, which
 // cost nothing. Copies are preferred because gzip, bzip2 and xz refuse to replace a file that has several links.
@@ -77,7 +75,7 @@ type origin struct {
 
 // NewStage creates a sandbox's folder in parent.
 func NewStage(parent string, verifier *integrity.Verifier) (*Stage, error) {
-	dir, err := os.MkdirTemp(parent, stagePrefix)
+	dir, err := makeRandomFolder(parent, "", stageNameLength)
 	if err != nil {
 		return nil, err
 	}
@@ -260,9 +258,9 @@ func removeIfPresent(path string) error {
 
 // RemoveAbandoned deletes the parent folder of a killed process's stages.
 func RemoveAbandoned(parent string) error {
-	names, err := fs.Glob(os.DirFS(parent), stagePrefix+"*")
+	names, err := fs.Glob(os.DirFS(parent), "*/"+stagedPart)
 	for _, name := range names {
-		err = errors.Join(err, deleteProfile(filepath.Join(parent, name)))
+		err = errors.Join(err, deleteProfile(filepath.Join(parent, path.Dir(name))))
 	}
 	return errors.Join(err, RemoveTree(parent))
 }

@@ -34,7 +34,7 @@ func TestFreezeCoversDescendants(t *testing.T) {
 			scratch := t.TempDir()
 			p := newPool(t, executor.Options{Scratch: scratch, Cgroup: cgroup(t)})
 			stop := startPrinting(t, p, program(), `: >/tmp/ticks; (setsid sh -c 'while :; do /bin/echo >>/tmp/ticks; done' &); echo; sleep 600`)
-			files, err := filepath.Glob(scratch + "/*/*/writable/tmp/ticks")
+			files, err := filepath.Glob(scratch + "/*/*/w/tmp/ticks")
 			must(t, err)
 			ticks := func() int64 {
 				info, err := os.Stat(files[0])

@@ -200,7 +200,7 @@ func TestSubprocessesAreFrozenAndKilled(t *testing.T) {
 		ended <- err
 	}()
 	ticks := func() (n int) {
-		files, _ := filepath.Glob(scratch + "/*/*/writable/tmp/ticks")
+		files, _ := filepath.Glob(scratch + "/*/*/w/tmp/ticks")
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			must(t, err)

@@ -17,19 +17,16 @@ import (
 type workspace struct {
 	work, temp, home, checkpoint folder
 
-	inputs string // the staged originals, which units cannot open
-	// containerTemp is the folder below LOCALAPPDATA to which Windows redirects an AppContainer's TEMP.
+	inputs        string // the staged originals, which units cannot open
 	containerTemp string
 }
 
 func newWorkspace(dir string) *workspace {
 	writable := func(name string) folder { return folder(filepath.Join(dir, writablePart, name)) }
-	w := &workspace{
-		work: writable("work"), temp: writable("tmp"), home: writable("home"), checkpoint: writable("checkpoint"),
-		inputs: filepath.Join(dir, stagedPart, inputsPart),
+	return &workspace{
+		work: writable("work"), temp: folder(tempFolder(dir)), home: writable("home"), checkpoint: writable("checkpoint"),
+		inputs: filepath.Join(dir, stagedPart, inputsPart), containerTemp: containerTempFolder(dir),
 	}
-	w.containerTemp = filepath.Join(string(w.temp), "Packages", profileName(dir), "AC", "Temp")
-	return w
 }
 
 // mount fills the empty working directory.
