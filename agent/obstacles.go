@@ -66,6 +66,8 @@ func (a *Agent) mainObstacle(id jobs.JobID, o worker.Obstacles) gridv1.Obstacle 
 		return gridv1.Obstacle_OBSTACLE_UNKNOWN_JOB
 	case errors.Is(o.Fault, executor.ErrNoCommand):
 		return gridv1.Obstacle_OBSTACLE_COMMAND
+	case errors.Is(o.Fault, executor.ErrNoScripts):
+		return gridv1.Obstacle_OBSTACLE_SCRIPTS
 	case o.Stewards:
 		return gridv1.Obstacle_OBSTACLE_FIREWALL
 	case o.Fault != nil:

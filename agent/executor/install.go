@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/conda"
 	"idlegrid/agent/executor/internal/envcache"
+	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -31,7 +32,11 @@ const (
 const (
 	exitNoSpace      = 73 // the environment exceeds the quota or the disk
 	exitMachineFault = 74
+	exitNoScripts    = 75
 )
+
+// ErrNoScripts is wrapped in the error for packages that need a script, on a machine whose sandbox cannot run scripts.
+var ErrNoScripts = conda.ErrNoScripts
 
 // SetEnvironmentQuota sets the function that returns how many bytes the installed environments may take. The least
 // recently used ones are deleted to stay within it. Without one there is no limit.
@@ -210,6 +215,9 @@ func installError(r Result) error {
 		return envcache.TooLarge(needed, text)
 	case r.Outcome.ExitCode == exitNoSpace:
 		return jobs.Errorf(jobs.Exhausted, "%s", text)
+	case r.Outcome.ExitCode == exitNoScripts:
+		err := fmt.Errorf("cannot install the packages: %w%s", ErrNoScripts, child.Text(strings.TrimPrefix(why, ErrNoScripts.Error())))
+		return jobs.WithHint(err, "run the job on another platform, or leave out the package that has this script")
 	case r.Killed && r.Outcome.ExitCode != sandbox.ExitCannotStart:
 		return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: text}, Killed: true}
 	case r.Outcome.ExitCode == exitMachineFault, r.Outcome.ExitCode == sandbox.ExitCannotStart, r.Failure.Kind == jobs.FailureCrash:
@@ -232,10 +240,12 @@ func installMain(args []string) (exitCode int) {
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintln(os.Stderr, err)
+	fmt.Fprintln(os.Stderr, host.WithErrorCode(err))
 	switch {
 	case conda.IsOutOfSpace(err) || sandbox.IsDiskFull(err):
 		return exitNoSpace
+	case errors.Is(err, ErrNoScripts):
+		return exitNoScripts
 	case conda.IsMachineFault(err):
 		return exitMachineFault
 	}

@@ -117,7 +117,7 @@ func probeMain(canaries []string) (exitCode int) {
 			"and that Windows needs its firewall to keep units off the network", strings.Join(reached, ", "))
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
+		fmt.Fprintln(os.Stderr, host.WithErrorCode(err))
 		return 1
 	}
 	fmt.Print(probePassed)

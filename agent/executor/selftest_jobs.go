@@ -40,8 +40,8 @@ func (checks SandboxChecks) PackagesError() error {
 }
 
 // CheckJobs predicts whether real jobs work in a sandbox that has passed CheckNative. It installs a small built-in package with
-// the real installer, and runs a probe in that environment. It takes about a tenth of a second on Linux, and does not wait for
-// Allow. The result is not cached.
+// the real installer, runs a probe in that environment, and then installs a package with scripts. It takes about a tenth of a
+// second on Linux, and does not wait for Allow. The result is not cached.
 func (p *Pool) CheckJobs(ctx context.Context) SandboxChecks {
 	ctx, cancel := context.WithTimeout(ctx, selfTestTimeout)
 	defer cancel()
@@ -68,6 +68,7 @@ func checksOf(results map[string]error) SandboxChecks {
 		{Name: selftest.Install, Required: true},
 		{Name: selftest.Activation, Required: true},
 		{Name: selftest.ChildProcess, Required: true},
+		{Name: selftest.Scripts},
 		{Name: selftest.NullDevice},
 		{Name: selftest.Pipe},
 		{Name: selftest.Paths},
@@ -84,9 +85,9 @@ func checksOf(results map[string]error) SandboxChecks {
 
 // tryJob returns the results of the checks by name. If the installation fails, the checks that need no package still run.
 func (d *nativeDriver) tryJob(ctx context.Context, dir string) map[string]error {
-	prefix := filepath.Join(dir, "env")
 	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(1, selfTestMemory)}
-	installErr := d.installTestPackage(ctx, filepath.Join(dir, selftest.PackageName), prefix)
+	prefix := filepath.Join(dir, "plain")
+	installErr := d.installTestPackage(ctx, prefix, selftest.WritePlainPackage)
 	if installErr == nil {
 		installErr = activate(setup, prefix)
 	}
@@ -94,27 +95,26 @@ func (d *nativeDriver) tryJob(ctx context.Context, dir string) map[string]error 
 	if err != nil {
 		results = map[string]error{selftest.ChildProcess: fmt.Errorf("run a unit: %w", err)}
 	}
-	mergeInstallation(results, installErr, selftest.IsLinked(prefix))
+	if results[selftest.Install] = installErr; installErr != nil {
+		delete(results, selftest.Activation)
+		delete(results, selftest.ChildProcess)
+		return results
+	}
+	results[selftest.Scripts] = d.tryScripts(ctx, filepath.Join(dir, "scripts")) // last, because a shell that hangs uses up the timeout
 	return results
 }
 
-// mergeInstallation adds the installer's result to the probe's, and removes the results that follow from its failure.
-func mergeInstallation(results map[string]error, err error, linked bool) {
-	results[selftest.Install] = nil
-	if err == nil {
-		return
+func (d *nativeDriver) tryScripts(ctx context.Context, prefix string) error {
+	if err := d.installTestPackage(ctx, prefix, selftest.WriteScriptPackage); err != nil {
+		return err
 	}
-	delete(results, selftest.Activation)
-	delete(results, selftest.ChildProcess)
-	if linked {
-		results[selftest.Activation] = err
-	} else {
-		results[selftest.Install] = err
-	}
+	return selftest.CheckScripts(prefix)
 }
 
-func (d *nativeDriver) installTestPackage(ctx context.Context, file, prefix string) error {
-	if err := errors.Join(selftest.WritePackage(file), os.Mkdir(prefix, 0o700)); err != nil {
+// installTestPackage installs the package that write creates into a new folder.
+func (d *nativeDriver) installTestPackage(ctx context.Context, prefix string, write func(path string) error) error {
+	file := prefix + ".conda"
+	if err := errors.Join(write(file), os.Mkdir(prefix, 0o700)); err != nil {
 		return err
 	}
 	info, err := os.Stat(file)
@@ -126,7 +126,7 @@ func (d *nativeDriver) installTestPackage(ctx context.Context, file, prefix stri
 		return err
 	}
 	defer c.end()
-	_, err = d.runInstaller(ctx, c, []Package{{Name: selftest.PackageName, Source: file, Blob: jobs.Blob{Size: info.Size()}}}, prefix, 0)
+	_, err = d.runInstaller(ctx, c, []Package{{Name: filepath.Base(file), Source: file, Blob: jobs.Blob{Size: info.Size()}}}, prefix, 0)
 	if unusable, ok := errors.AsType[*UnusableError](err); ok { // This package cannot be at fault.
 		return errors.New(unusable.Failure.Text)
 	}

@@ -31,11 +31,11 @@ func TestCheckJobs(t *testing.T) {
 	p, environments := newNativePool(t)
 	must(t, p.Allow(0))
 	checks := p.CheckJobs(t.Context())
-	if got := summarise(t, checks); !slices.Equal(got, []string{"install", "activation", "child process", "null device", "pipe", "paths"}) {
+	if got := summarise(t, checks); !slices.Equal(got, []string{"install", "activation", "child process", "scripts", "null device", "pipe", "paths"}) {
 		t.Errorf("got %q", got)
 	}
 	must(t, checks.PackagesError())
-	if left, _ := filepath.Glob(filepath.Dir(environments) + "/*/idlegrid-units-*/s*-*"); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Dir(environments) + "/*/idlegrid-units-*/*/*"); len(left) > 0 {
 		t.Errorf("files are left: %q", left)
 	}
 }
@@ -46,7 +46,7 @@ func TestCheckJobsWithoutAFolder(t *testing.T) {
 	p := executor.NewPool(executor.Options{Scratch: file})
 	defer p.Close()
 	checks := p.CheckJobs(t.Context())
-	want := []string{"install failed", "activation skipped", "child process skipped", "null device skipped", "pipe skipped", "paths skipped"}
+	want := []string{"install failed", "activation skipped", "child process skipped", "scripts skipped", "null device skipped", "pipe skipped", "paths skipped"}
 	if got := summarise(t, checks); !slices.Equal(got, want) || checks.PackagesError() == nil {
 		t.Errorf("got %q, and for packages %v", got, checks.PackagesError())
 	}

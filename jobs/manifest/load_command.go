@@ -178,7 +178,8 @@ func (l *loader) checkRunnable(name string, executable bool) error {
 	case bytes.HasPrefix(head, []byte("MZ")):
 		return fault("is a Windows executable without the extension .exe", "rename it")
 	case slices.Contains([]string{".bat", ".cmd"}, strings.ToLower(path.Ext(name))):
-		return fault("is a batch file", "write command: cmd.exe /c "+name+", and add the file to inputs")
+		return fault("is a batch file", "name its program in command instead, because Windows' sandbox probably refuses batch files; "+
+			"to try it anyway, write command: cmd.exe /c "+name+", and add the file to inputs")
 	case bytes.HasPrefix(head, []byte("\x00asm")):
 		return fault("is a WebAssembly module", "write program: instead of command:")
 	case bytes.HasSuffix(firstLine, []byte("\r")):

@@ -15,7 +15,7 @@ func newPrepareSandbox() *cobra.Command {
 		Short: "Let native jobs on Windows open NUL and resolve paths (experimental)",
 		Long: "Give the sandbox access to the null device, to the lookup of drive letters, and to the attributes of the folders above\n" +
 			"its files. This adds an entry to their access lists, including that of the drive's root, and registers a task that\n" +
-			"repeats it as SYSTEM at every boot. R, Node and batch files may need it; Python from packages does not.\n\n" +
+			"repeats it as SYSTEM at every boot. R and Node may need it; Python from packages does not.\n\n" +
 			"This command has never run on real Windows, so try it on a pilot PC first. It requires an administrator and the\n" +
 			"installed service. Uninstalling undoes it.",
 		Example: "  gridagent prepare-sandbox\n  gridagent prepare-sandbox --undo",

@@ -16,6 +16,8 @@ const (
 	faultBackoff = 30 * time.Second
 	// missingCommandBackoff applies if the job's command is not installed. Checking again takes a lease away from other agents.
 	missingCommandBackoff = 2 * time.Minute
+	// noScriptsBackoff applies if the job's packages need a script that the sandbox cannot run. Checking again unpacks them all.
+	noScriptsBackoff = 6 * time.Hour
 	// maxDiskBackoff bounds the doubling for a job whose files do not fit. Each attempt downloads them again.
 	maxDiskBackoff = 30 * time.Minute
 	// lostFileBackoff applies if a file of the job was evicted or damaged, unless that also happened within lostFileWindow.
@@ -40,9 +42,14 @@ func isUnreachable(err error) bool {
 }
 
 // countsAsFailedTrial reports whether the steward should learn of an error of the Runner, so that the operator learns of a
-// machine that cannot run what others can. Full disks, lost files and missing commands have their own remedies.
+// machine that cannot run what others can. Full disks, lost files and missing software have their own remedies.
 func countsAsFailedTrial(err error) bool {
-	return jobs.KindOf(err) != jobs.Exhausted && !errors.Is(err, executor.ErrSource) && !errors.Is(err, executor.ErrNoCommand)
+	return jobs.KindOf(err) != jobs.Exhausted && !errors.Is(err, executor.ErrSource) && !isMissingSoftware(err)
+}
+
+// isMissingSoftware reports whether the machine works, but lacks a command or a shell that one job needs.
+func isMissingSoftware(err error) bool {
+	return errors.Is(err, executor.ErrNoCommand) || errors.Is(err, executor.ErrNoScripts)
 }
 
 // jobBackoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
@@ -51,9 +58,9 @@ type jobBackoff struct {
 	until      time.Time
 	diskFaults int // since the program last loaded
 	lostFileAt time.Time
-	// lacksCommand is set if the cause is a missing command, and the program has not loaded since. It outlasts the back-off,
+	// lacksSoftware is set if the cause is missing software, and the program has not loaded since. It outlasts the back-off,
 	// because the agent checks again only when it gets another lease.
-	lacksCommand bool
+	lacksSoftware bool
 }
 
 // begin starts a back-off. Further faults during it count as the same one, because several runs or packs often fail together.
@@ -68,13 +75,15 @@ func (b *jobBackoff) begin(f fault, now time.Time) {
 		b.diskFaults++
 	case errors.Is(f.err, executor.ErrNoCommand):
 		delay = missingCommandBackoff
+	case errors.Is(f.err, executor.ErrNoScripts):
+		delay = noScriptsBackoff
 	case errors.Is(f.err, executor.ErrSource):
 		if now.Sub(b.lostFileAt) >= lostFileWindow {
 			delay = lostFileBackoff
 		}
 		b.lostFileAt = now
 	}
-	b.cause, b.until, b.lacksCommand = f, now.Add(delay), errors.Is(f.err, executor.ErrNoCommand)
+	b.cause, b.until, b.lacksSoftware = f, now.Add(delay), isMissingSoftware(f.err)
 }
 
 // deadline returns when the back-off ends. One for a full disk ends as soon as there is clearly more room than at the fault.

@@ -50,7 +50,7 @@ func (w *Worker) obstacles(v *schedule.View, j *job) (o Obstacles) {
 	o.Stewards = blockers.Any(schedule.NoSteward | schedule.Unreachable)
 	o.Installing = blockers.Any(schedule.InstallingPackages)
 	o.Fetching = blockers.Any(schedule.ProgramMissing) && !o.Installing
-	if j != nil && (blockers.Any(schedule.BackingOff) || j.backoff.lacksCommand) {
+	if j != nil && (blockers.Any(schedule.BackingOff) || j.backoff.lacksSoftware) {
 		o.Fault, o.Disk = j.backoff.cause.err, o.Disk || j.backoff.cause.isDiskFull()
 	}
 	return o

@@ -128,7 +128,7 @@ func (w *Worker) loaded(j *job, ready *loadedProgram, err error, roomBefore int6
 	switch {
 	case j.ended || w.condition.stopping:
 	case err == nil:
-		p.ready, j.backoff.diskFaults, j.backoff.lacksCommand = ready, 0, false
+		p.ready, j.backoff.diskFaults, j.backoff.lacksSoftware = ready, 0, false
 	case errors.Is(err, errFetchStopped) || errors.Is(err, executor.ErrDropped):
 		// The owner needed the machine. The load starts over when a unit may run.
 	case errors.Is(err, errNoPackages):

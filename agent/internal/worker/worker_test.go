@@ -164,6 +164,7 @@ func TestBackoffDelays(t *testing.T) {
 		{time.Hour, lost, lostFileBackoff},
 		{lostFileBackoff, lost, faultBackoff},
 		{lostFileWindow, lost, lostFileBackoff},
+		{time.Hour, executor.ErrNoScripts, noScriptsBackoff},
 	} {
 		now = now.Add(step.after)
 		if b.begin(fault{err: step.err}, now); b.until.Sub(now) != step.want {

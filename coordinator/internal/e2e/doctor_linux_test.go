@@ -94,7 +94,7 @@ func TestDoctorShowsTheSandboxChecks(t *testing.T) {
 	testenv.Slow(t)
 	g := nativeGrid(t, 1)
 	_, results := (&pc{g: g, agent: g.agents[0]}).doctor()
-	for _, name := range []string{"", ": install", ": activation", ": child process", ": null device", ": pipe", ": paths"} {
+	for _, name := range []string{"", ": install", ": activation", ": child process", ": scripts", ": null device", ": pipe", ": paths"} {
 		if result := results["sandbox"+name]; result != "ok" && (name != "" || result != "warning") { // The tests may run as root.
 			t.Errorf("sandbox%s: %q", name, result)
 		}

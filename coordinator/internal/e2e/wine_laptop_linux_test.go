@@ -67,7 +67,7 @@ func (w wineLaptop) mirrorCondaForge() {
 	w.put(w.drive("ProgramData/conda/.condarc"), "mirrored_channels: {conda-forge: ['"+mirror.URL+"/conda-forge']}\n")
 }
 
-func (w wineLaptop) copyFolder(from, to string) {
+func (w *winePC) copyFolder(from, to string) {
 	w.t.Helper()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		w.t.Fatal(err)

@@ -75,3 +75,26 @@ func TestPCsThatCannotInstallFailNoUnit(t *testing.T) {
 		}
 	})
 }
+
+func TestPCsWithoutScriptsTryAJobOnlyOnce(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		var attempts atomic.Int32
+		g.Prepare(func(*executor.Program) error {
+			attempts.Add(1)
+			return executor.ErrNoScripts
+		})
+		g.Work(gridtest.Takes(time.Second))
+		j := g.Submit(20, func(m *manifest.Manifest) { m.MaxFailures = manifest.HoldIfFirstFail })
+		if time.Sleep(time.Hour); attempts.Load() != 3 || j.Done() {
+			t.Errorf("%d attempts to install; the job is done: %v", attempts.Load(), j.Done())
+		}
+		g.Prepare(func(*executor.Program) error { return nil })
+		other := g.Submit(20)
+		if other.Await(time.Minute); other.Accepted() != 20 {
+			t.Errorf("%d units of another job succeeded", other.Accepted())
+		}
+		if j.Await(6 * time.Hour); j.Accepted() != 20 {
+			t.Errorf("%d units succeeded once scripts worked", j.Accepted())
+		}
+	})
+}

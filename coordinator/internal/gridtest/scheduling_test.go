@@ -187,6 +187,7 @@ func TestWhy(t *testing.T) {
 		"platform":   {nothing, native("other")},
 		"native_off": {nothing, native(environment.Platform())},
 		"command":    {failPrepare(executor.ErrNoCommand), plain},
+		"scripts":    {failPrepare(executor.ErrNoScripts), plain},
 		"disk":       {failPrepare(jobs.Errorf(jobs.Exhausted, "no room")), plain},
 		"fault":      {failPrepare(errors.New("broken")), plain},
 		"other_job":  {func(g *gridtest.Grid) { g.Submit(100) }, plain},

@@ -112,6 +112,9 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 		return "disk space for the grid is full", "fetch and seal finished jobs (gridctl results JOB --seal), cancel jobs, or raise the agents' --disk-gib so that this job's files fit"
 	case gridv1.Obstacle_OBSTACLE_COMMAND:
 		return "the command is not installed", "check its spelling, or add its package to packages in job.yaml, or to -p of gridctl parallel"
+	case gridv1.Obstacle_OBSTACLE_SCRIPTS:
+		return "a package has an installation script, and the sandbox cannot run scripts",
+			"use PCs of another platform, or leave the package out; the operator finds its script in gridagent status"
 	case gridv1.Obstacle_OBSTACLE_FIREWALL:
 		return "connections between agents fail, as they do for a short time after a PC goes off", "if it lasts, the operator finds the cause in gridctl nodes --all"
 	case gridv1.Obstacle_OBSTACLE_FAULT:

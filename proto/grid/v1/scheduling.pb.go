@@ -50,6 +50,8 @@ const (
 	Obstacle_OBSTACLE_INSTALLING Obstacle = 19
 	// The agent is not in the job's group. The coordinator derives it from the manifest.
 	Obstacle_OBSTACLE_GROUP Obstacle = 20
+	// A package of the job needs a script, and the agent's sandbox cannot run scripts.
+	Obstacle_OBSTACLE_SCRIPTS Obstacle = 21
 )
 
 // Enum value maps for Obstacle.
@@ -76,6 +78,7 @@ var (
 		18: "OBSTACLE_FETCHING",
 		19: "OBSTACLE_INSTALLING",
 		20: "OBSTACLE_GROUP",
+		21: "OBSTACLE_SCRIPTS",
 	}
 	Obstacle_value = map[string]int32{
 		"OBSTACLE_NONE":                 0,
@@ -99,6 +102,7 @@ var (
 		"OBSTACLE_FETCHING":             18,
 		"OBSTACLE_INSTALLING":           19,
 		"OBSTACLE_GROUP":                20,
+		"OBSTACLE_SCRIPTS":              21,
 	}
 )
 
@@ -624,7 +628,7 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x11R\bpriority\"3\n" +
 	"\tStopUnits\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
-	"\x05units\x18\x02 \x03(\x04R\x05units*\xf4\x03\n" +
+	"\x05units\x18\x02 \x03(\x04R\x05units*\x8a\x04\n" +
 	"\bObstacle\x12\x11\n" +
 	"\rOBSTACLE_NONE\x10\x00\x12\x14\n" +
 	"\x10OBSTACLE_VERSION\x10\x01\x12\x15\n" +
@@ -647,7 +651,8 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\x1dOBSTACLE_FAILURES_UNEXPLAINED\x10\x11\x12\x15\n" +
 	"\x11OBSTACLE_FETCHING\x10\x12\x12\x17\n" +
 	"\x13OBSTACLE_INSTALLING\x10\x13\x12\x12\n" +
-	"\x0eOBSTACLE_GROUP\x10\x142\x82\x01\n" +
+	"\x0eOBSTACLE_GROUP\x10\x14\x12\x14\n" +
+	"\x10OBSTACLE_SCRIPTS\x10\x152\x82\x01\n" +
 	"\n" +
 	"Scheduling\x125\n" +
 	"\x03Why\x12\x17.grid.v1.WaitingRequest\x1a\x15.grid.v1.WaitingReply\x12=\n" +

@@ -12,7 +12,9 @@ import (
 )
 
 const (
-	metadataFolder = "conda-meta"
+	metadataFolder   = "conda-meta"
+	activationFolder = "etc/conda/activate.d"
+	shellOutputFile  = metadataFolder + "/activate.out"
 	// variablesFile holds the activated environment's variables, separated by NULs.
 	variablesFile = metadataFolder + "/activated-variables"
 	maxVariables  = 128 << 10
@@ -20,23 +22,55 @@ const (
 
 // saveActivation activates the environment once and saves the variables, because R's scripts alone take a second.
 func (in *installer) saveActivation(ctx context.Context) error {
-	declared, err := in.declaredVariables()
+	variables, err := in.activate(ctx)
 	if err != nil {
 		return err
 	}
-	if err := in.activate(ctx, declared); err != nil {
+	if err := in.root.WriteFile(variablesFile, []byte(strings.Join(slices.DeleteFunc(variables, isInherited), "\x00")), 0o600); err != nil {
 		return err
 	}
 	_, err = Variables(in.prefix)
-	return explainEarlyExit(err)
+	return err
 }
 
-// explainEarlyExit replaces the error for a missing file of variables, which is no fault of this machine.
-func explainEarlyExit(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("a script exited the shell before the activation variables were saved")
+// activate returns the variables of the activated environment. It starts a shell only if a script has no equivalent in Go.
+func (in *installer) activate(ctx context.Context) ([]string, error) {
+	declared, err := in.declaredVariables()
+	if err != nil {
+		return nil, err
 	}
-	return err
+	scripts, err := in.scriptsIn(activationFolder)
+	if err != nil {
+		return nil, err
+	}
+	variables := variableList(nil).with(in.baseVariables()...).with(declared...)
+	for _, script := range scripts {
+		apply := in.equivalentOf(script)
+		if apply == nil {
+			if err := in.requireShell(ctx, script); err != nil {
+				return nil, err
+			}
+			return in.runActivationScripts(ctx, "activate the environment", activationFolder, declared)
+		}
+		variables = apply(variables)
+	}
+	return variables, nil
+}
+
+// scriptsIn returns the scripts in a folder of the environment, sorted by name.
+func (in *installer) scriptsIn(folder string) ([]string, error) {
+	return fs.Glob(in.root.FS(), folder+"/*"+scriptExtension)
+}
+
+// readShellOutput reads and deletes the file in which the shell has listed its variables.
+func (in *installer) readShellOutput() ([]byte, error) {
+	text, err := readSmallFile(in.root, shellOutputFile)
+	if errors.Is(err, fs.ErrNotExist) { // This is no fault of this machine.
+		return nil, errors.New("a script exited the shell before the activation variables were saved")
+	} else if err != nil {
+		return nil, fmt.Errorf("read the activation variables: %w", err)
+	}
+	return text, in.root.Remove(shellOutputFile)
 }
 
 // declaredVariables returns the variables that packages set through JSON files instead of scripts.

@@ -38,12 +38,13 @@ type Options struct {
 
 type installer struct {
 	Options
-	prefix    string
-	root      *os.Root
-	remaining int64           // bytes left of MaxBytes
-	folders   map[string]bool // already created
-	files     map[string]bool // already created
-	python    *metadata       // nil if the environment has no Python
+	prefix     string
+	root       *os.Root
+	remaining  int64           // bytes left of MaxBytes
+	folders    map[string]bool // already created
+	files      map[string]bool // already created
+	python     *metadata       // nil if the environment has no Python
+	shellWorks bool            // requireShell has succeeded
 }
 
 // Install installs the packages in order. If two packages contain the same path, the later one wins, as in conda.

@@ -2,6 +2,7 @@ package conda
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,9 @@ import (
 
 	"idlegrid/agent/executor/internal/host"
 )
+
+// ErrNoScripts reports that a package has a script, and that this machine cannot run scripts. Other packages may still install.
+var ErrNoScripts = errors.New("this machine's sandbox cannot run scripts")
 
 // errNotInPackages marks a missing file that the packages should have contained.
 var errNotInPackages = errors.New("the packages lack a file")
@@ -66,7 +70,7 @@ func IsMachineFault(err error) bool {
 	if errors.Is(err, errNotInPackages) {
 		return false
 	}
-	if host.IsBlocked(err) {
+	if host.IsBlocked(err) || errors.Is(err, ErrNoScripts) {
 		return true
 	}
 	if command, ok := errors.AsType[*commandError](err); ok {
@@ -79,6 +83,16 @@ func IsMachineFault(err error) bool {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, exec.ErrNotFound) {
 		return true
 	}
+	return hasMachineErrno(err)
+}
+
+// isTemporary reports whether a command that failed may succeed a little later.
+func isTemporary(err error) bool {
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	return exited && !exit.Exited() || errors.Is(err, context.Canceled) || IsOutOfSpace(err) || hasMachineErrno(err)
+}
+
+func hasMachineErrno(err error) bool {
 	errno, ok := errors.AsType[syscall.Errno](err)
 	return ok && slices.Contains(machineErrnos, errno)
 }

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"io/fs"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 )
 
 // maxOutput is how much of a failed command's output appears in the error.
 const maxOutput = 2 << 10
+
+// checkVariable is set by the test script of requireShell.
+const checkVariable = "IDLEGRID_SHELL=works"
 
 func (in *installer) runPostLink(ctx context.Context, m *metadata) error {
 	script := scriptsFolder + "/." + m.Name + "-post-link" + scriptExtension
@@ -20,8 +24,35 @@ func (in *installer) runPostLink(ctx context.Context, m *metadata) error {
 	} else if err != nil {
 		return err
 	}
+	if err := in.requireShell(ctx, script); err != nil {
+		return err
+	}
 	return in.runScript(ctx, "run the post-link script of "+m.source.Name, in.scriptCommand(script),
 		"PREFIX="+withoutDrive(in.prefix), "PKG_NAME="+m.Name, "PKG_VERSION="+m.Version, fmt.Sprint("PKG_BUILDNUM=", m.BuildNumber))
+}
+
+// requireShell returns ErrNoScripts if this machine cannot run any script. neededBy is the package's script that is to run next.
+// The exit code of that script could not tell whether the machine or the package is at fault, or prove that the script has run.
+func (in *installer) requireShell(ctx context.Context, neededBy string) error {
+	if in.shellWorks || strings.HasPrefix(in.shell(), in.prefix) { // A package's own shell says nothing about the machine.
+		return nil
+	}
+	const folder = metadataFolder + "/shell-check"
+	if err := in.writeScript(folder+"/check"+scriptExtension, setCommand+" "+checkVariable); err != nil {
+		return err
+	}
+	variables, err := in.runActivationScripts(ctx, "run a test script", folder, nil)
+	if err == nil && !slices.Contains(variables, checkVariable) {
+		err = errors.New("a test script had no effect")
+	}
+	switch {
+	case err == nil:
+		in.shellWorks = true
+		return in.root.RemoveAll(folder)
+	case isTemporary(err):
+		return err
+	}
+	return fmt.Errorf("%w, and %s is needed: %w", ErrNoScripts, neededBy, err)
 }
 
 // runScript is run for the packages' own scripts.

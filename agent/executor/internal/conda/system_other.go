@@ -5,6 +5,7 @@ package conda
 import (
 	"context"
 	"os"
+	"strings"
 	"syscall"
 )
 
@@ -13,13 +14,14 @@ const (
 	pythonFile       = "bin/python"
 	scriptsFolder    = "bin"
 	scriptExtension  = ".sh"
+	setCommand       = "export"
 	entryPointSuffix = ""
 	// exitNotFound is the exit code of a shell that cannot find a command.
 	exitNotFound = 127
 
 	// activationScript ignores the status of each script, as conda activate does.
-	activationScript = `grid_output=$1; shift
-for grid_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
+	activationScript = `grid_folder=$1 grid_output=$2; shift 2
+for grid_script in "$grid_folder"/*.sh; do
 	if [ -f "$grid_script" ]; then . "$grid_script"; fi
 done
 /usr/bin/env -0 >"$grid_output"`
@@ -48,10 +50,18 @@ func (in *installer) shell() string {
 	return "/bin/sh"
 }
 
-// activate runs the activation scripts and writes variablesFile.
-func (in *installer) activate(ctx context.Context, declared []string) error {
-	return in.runScript(ctx, "activate the environment", []string{in.shell(), "-c", activationScript, "activate", in.path(variablesFile)}, declared...)
+// runActivationScripts runs the scripts in a folder of the environment in one shell, and returns that shell's variables.
+func (in *installer) runActivationScripts(ctx context.Context, action, folder string, declared []string) ([]string, error) {
+	args := []string{in.shell(), "-c", activationScript, "activate", in.path(folder), in.path(shellOutputFile)}
+	if err := in.runScript(ctx, action, args, declared...); err != nil {
+		return nil, err
+	}
+	text, err := in.readShellOutput()
+	return strings.Split(string(text), "\x00"), err
 }
+
+// isInherited is false, because scripts get no variable from the sandbox.
+func isInherited(string) bool { return false }
 
 // adaptPython does nothing: Python works unchanged in the Linux sandbox.
 func (*installer) adaptPython() error { return nil }

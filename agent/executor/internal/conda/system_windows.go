@@ -4,8 +4,8 @@ import (
 	"context"
 	_ "embed" // for appContainerModule
 	"fmt"
-	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +23,7 @@ const (
 	pythonFile      = "python.exe"
 	scriptsFolder   = "Scripts"
 	scriptExtension = ".bat"
+	setCommand      = "@set"
 	// entryPointSuffix marks the scripts that the sandbox starts with Python. They get no .exe launcher.
 	entryPointSuffix = "-script.py"
 	// exitNotFound is the exit code of a shell that cannot find a command.
@@ -43,7 +44,9 @@ var appContainerModule string
 var inheritedNames = slices.Concat(host.SystemFolderVariables,
 	[]string{"COMSPEC", "PATHEXT", "TEMP", "TMP", "USERPROFILE", "APPDATA", "LOCALAPPDATA", "USERNAME"})
 
-func isInherited(name string) bool {
+// isInherited accepts a name, or NAME=value.
+func isInherited(variable string) bool {
+	name, _, _ := strings.Cut(variable, "=")
 	return slices.ContainsFunc(inheritedNames, func(inherited string) bool { return strings.EqualFold(inherited, name) })
 }
 
@@ -59,44 +62,45 @@ func (in *installer) baseVariables() []string {
 	return variables
 }
 
+func (*installer) shell() string { return os.Getenv("ComSpec") }
+
 func (in *installer) scriptCommand(script string, options ...string) []string {
-	return slices.Concat([]string{os.Getenv("ComSpec"), "/d"}, options, []string{"/c", "call", withoutDrive(in.path(script))})
+	return slices.Concat([]string{in.shell(), "/d"}, options, []string{"/c", "call", withoutDrive(in.path(script))})
 }
 
-// activate runs the activation scripts and writes variablesFile. Like conda, it ignores the status of each script.
-func (in *installer) activate(ctx context.Context, declared []string) error {
-	const script, output = metadataFolder + "/activate.bat", metadataFolder + "/activate.out"
+// runActivationScripts runs the scripts in a folder of the environment in one cmd.exe, and returns that shell's variables. Like
+// conda, it ignores the status of each script.
+func (in *installer) runActivationScripts(ctx context.Context, action, folder string, declared []string) ([]string, error) {
 	// The prefix is passed in a variable, because cmd.exe reads batch files in the PC's code page.
 	const prefixName = "IDLEGRID_PREFIX"
 	quoted := func(name string) string { return `"%` + prefixName + `%\` + filepath.FromSlash(name) + "\"\r\n" }
-	declared = append(declared, prefixName+"="+withoutDrive(in.prefix))
-	names, err := fs.Glob(in.root.FS(), "etc/conda/activate.d/*.bat")
+	names, err := in.scriptsIn(folder)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	text := "@echo off\r\n"
 	for _, name := range names {
 		text += "call " + quoted(name)
 	}
-	if err := in.writeScript(script, text+"set >"+quoted(output)+"exit /b 0\r\n"); err != nil {
-		return err
+	script := metadataFolder + "/" + path.Base(folder) + scriptExtension
+	if err := in.writeScript(script, text+"set >"+quoted(shellOutputFile)+"exit /b 0\r\n"); err != nil {
+		return nil, err
 	}
 	// With /u, set writes UTF-16 instead of the PC's code page.
-	if err := in.runScript(ctx, "activate the environment", in.scriptCommand(script, "/u"), declared...); err != nil {
-		return err
+	if err := in.runScript(ctx, action, in.scriptCommand(script, "/u"), append(declared, prefixName+"="+withoutDrive(in.prefix))...); err != nil {
+		return nil, err
 	}
-	lines, err := readSmallFile(in.root, output)
-	if err == nil {
-		lines, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(lines)
-	}
+	lines, err := in.readShellOutput()
 	if err != nil {
-		return fmt.Errorf("read the activated variables: %w", explainEarlyExit(err))
+		return nil, err
 	}
-	variables := slices.DeleteFunc(strings.FieldsFunc(string(lines), func(c rune) bool { return c == '\r' || c == '\n' }), func(line string) bool {
+	if lines, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(lines); err != nil {
+		return nil, fmt.Errorf("read the activation variables: %w", err)
+	}
+	return slices.DeleteFunc(strings.FieldsFunc(string(lines), func(c rune) bool { return c == '\r' || c == '\n' }), func(line string) bool {
 		name, _, _ := strings.Cut(strings.ToUpper(line), "=")
-		return name == "" || name == prefixName || isInherited(name)
-	})
-	return in.root.WriteFile(variablesFile, []byte(strings.Join(variables, "\x00")), 0o600)
+		return name == "" || name == prefixName
+	}), nil
 }
 
 // adaptPython makes every Python process of the environment import appcontainer.py.

@@ -102,7 +102,7 @@ func (e *execution) start() error {
 			kind = gridv1.FailureKind_FAILURE_KIND_INPUT
 		}
 		e.done.ExitCode = ExitCannotStart
-		e.fail(failure(kind, explainBlock(fmt.Sprintf("cannot start %q: %v", args[0], err), host.IsBlocked(err))))
+		e.fail(failure(kind, explainBlock(fmt.Sprintf("cannot start %q: %v", args[0], host.WithErrorCode(err)), host.IsBlocked(err))))
 		return nil
 	}
 	e.sources.Go(func() {

@@ -53,7 +53,7 @@ func Serve(priority host.Priority) {
 	if errors.Is(err, io.EOF) {
 		os.Exit(0)
 	}
-	fmt.Fprintln(os.Stderr, "sandbox:", err)
+	fmt.Fprintln(os.Stderr, "sandbox:", host.WithErrorCode(err))
 	os.Exit(child.ExitProtocol)
 }
 

@@ -1,35 +1,60 @@
-// Package selftest has the two halves of the test that predicts whether real jobs work in this machine's sandbox: a small conda
-// package, and a probe that runs as a unit and tries what ordinary programs do.
+// Package selftest has the two halves of the test that predicts whether real jobs work in this machine's sandbox: two small conda
+// packages, and a probe that runs as a unit and tries what ordinary programs do.
 package selftest
 
 import (
 	"archive/tar"
 	"archive/zip"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
+
+	"idlegrid/agent/executor/internal/conda"
 )
 
-const (
-	// PackageName is the file name of the package.
-	PackageName = "idlegrid-selftest-1-0.conda"
-	// ProgramOutput is what the package's program prints.
-	ProgramOutput = "started"
+// ProgramOutput is what the package's program prints.
+const ProgramOutput = "started"
 
+const (
 	program           = "idlegrid-selftest"
 	activatedVariable = "IDLEGRID_SELFTEST"
+	activatedValue    = "activated"
 	linkedFile        = "linked"
 )
 
-// WritePackage creates the package, which has a program, a post-link script and an activation script.
-func WritePackage(path string) error {
-	payload, err := payloadFiles()
+// WritePlainPackage creates a .conda package with a program and a declared variable. Installing it needs no shell.
+func WritePlainPackage(path string) error {
+	code, err := programCode()
 	if err != nil {
 		return err
 	}
+	return writePackage(path, map[string][]byte{
+		programFile: code,
+		"etc/conda/env_vars.d/" + program + ".json": []byte(`{"` + activatedVariable + `": "` + activatedValue + `"}`),
+	})
+}
+
+// WriteScriptPackage creates a .conda package with a post-link script and an activation script.
+func WriteScriptPackage(path string) error { return writePackage(path, scriptFiles) }
+
+// CheckScripts returns an error unless both scripts of WriteScriptPackage have run in an installed environment.
+func CheckScripts(prefix string) error {
+	if _, err := os.Lstat(filepath.Join(prefix, linkedFile)); err != nil {
+		return fmt.Errorf("the post-link script had no effect: %w", err)
+	}
+	variables, err := conda.Variables(prefix)
+	if err == nil && !slices.Contains(variables, activatedVariable+"="+activatedValue) {
+		return errors.New("the activation script had no effect")
+	}
+	return err
+}
+
+func writePackage(path string, payload map[string][]byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -63,10 +88,4 @@ func writeTar(w io.Writer, files map[string][]byte) error {
 		}
 	}
 	return archive.Close()
-}
-
-// IsLinked reports whether the post-link script has run in an environment. Only the activation comes after it.
-func IsLinked(prefix string) bool {
-	_, err := os.Lstat(filepath.Join(prefix, linkedFile))
-	return err == nil
 }

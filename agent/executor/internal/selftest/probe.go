@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"idlegrid/agent/executor/internal/host"
 )
 
 // The names of the checks.
@@ -17,6 +19,7 @@ const (
 	Install      = "install"
 	Activation   = "activation"
 	ChildProcess = "child process"
+	Scripts      = "scripts"
 	NullDevice   = "null device"
 	Pipe         = "pipe"
 	Paths        = "paths"
@@ -25,14 +28,14 @@ const (
 // socketTimeout bounds the check of sockets, because Windows drops forbidden packets silently.
 const socketTimeout = 5 * time.Second
 
-// Probe runs all checks but Install, and returns their errors by name; "" means that a check passed. The package's program gets
-// programVariable, which is NAME=value.
+// Probe runs all checks but Install and Scripts, and returns their errors by name; "" means that a check passed. The package's
+// program gets programVariable, which is NAME=value.
 func Probe(programVariable string) map[string]string {
 	results := map[string]string{}
 	for name, err := range map[string]error{
 		Activation:   checkActivation(),
 		ChildProcess: checkChildProcess(programVariable),
-		NullDevice:   checkNullDevice(),
+		NullDevice:   describe("use the null device", checkNullDevice()),
 		Pipe:         errors.Join(describe("named pipe", checkNamedPipe()), describe("socket pair", checkSocketPair())),
 		Paths:        checkPaths(),
 	} {
@@ -45,14 +48,14 @@ func Probe(programVariable string) map[string]string {
 
 func describe(what string, err error) error {
 	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w", what, host.WithErrorCode(err))
 	}
 	return nil
 }
 
 func checkActivation() error {
-	if got, want := os.Getenv(activatedVariable), os.Getenv("CONDA_PREFIX"); got == "" || got != want {
-		return fmt.Errorf("the activation script should have set a variable to %q, but it is %q", want, got)
+	if got := os.Getenv(activatedVariable); got != activatedValue {
+		return fmt.Errorf("a package should have set a variable to %q, but it is %q", activatedValue, got)
 	}
 	return nil
 }

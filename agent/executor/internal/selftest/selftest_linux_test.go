@@ -1,6 +1,7 @@
 package selftest
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,9 +18,32 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func install(t *testing.T, prefix, file string, options conda.Options) error {
+	return conda.Install(t.Context(), prefix, []conda.Package{{Name: filepath.Base(file), Path: file}}, options)
+}
+
+func runNothing(context.Context, []string, []string) ([]byte, error) { return nil, os.ErrPermission }
+
+func TestCheckScriptsNeedsTheEffectOfBoth(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "scripts.conda")
+	must(t, WriteScriptPackage(file))
+	for emptied, want := range map[string]string{linkedFile: "post-link script had no effect", "conda-meta/activated-variables": "activation script had no effect"} {
+		prefix := t.TempDir()
+		must(t, install(t, prefix, file, conda.Options{}))
+		must(t, CheckScripts(prefix))
+		must(t, os.Remove(filepath.Join(prefix, emptied)))
+		if emptied != linkedFile {
+			must(t, os.WriteFile(filepath.Join(prefix, emptied), nil, 0o600))
+		}
+		if err := CheckScripts(prefix); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("without %s: got %v", emptied, err)
+		}
+	}
+}
+
 func TestEachFaultFailsItsOwnCheck(t *testing.T) {
-	file := filepath.Join(t.TempDir(), PackageName)
-	must(t, WritePackage(file))
+	file := filepath.Join(t.TempDir(), "plain.conda")
+	must(t, WritePlainPackage(file))
 	for _, c := range []struct {
 		name   string
 		damage func(t *testing.T, prefix string)
@@ -40,10 +64,7 @@ func TestEachFaultFailsItsOwnCheck(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			prefix := t.TempDir()
-			if IsLinked(prefix) {
-				t.Error("an empty folder counts as linked")
-			}
-			must(t, conda.Install(t.Context(), prefix, []conda.Package{{Name: PackageName, Path: file}}, conda.Options{}))
+			must(t, install(t, prefix, file, conda.Options{Run: runNothing}))
 			variables, err := conda.Variables(prefix)
 			must(t, err)
 			for _, v := range variables {
@@ -59,8 +80,8 @@ func TestEachFaultFailsItsOwnCheck(t *testing.T) {
 					failed = append(failed, name)
 				}
 			}
-			if slices.Sort(failed); !slices.Equal(failed, c.want) || !IsLinked(prefix) {
-				t.Errorf("got %q, linked: %v", results, IsLinked(prefix))
+			if slices.Sort(failed); !slices.Equal(failed, c.want) {
+				t.Errorf("got %q", results)
 			}
 		})
 	}

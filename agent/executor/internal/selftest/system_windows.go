@@ -9,32 +9,34 @@ import (
 
 const programFile = `Scripts/` + program + ".exe"
 
-const prepareSandbox = "none is needed for Python; for R, Node and batch files, an administrator can try `gridagent prepare-sandbox`, " +
+const prepareSandbox = "none is needed for Python; for R and Node, an administrator can try `gridagent prepare-sandbox`, " +
 	"which changes system access lists and is experimental, and then restart the agent"
 
 // Remedies has the advice for each failed check.
 var Remedies = map[string]string{
-	Install:      "make sure that the state folder's disk has free space, and allow cmd.exe and batch files in that folder in AppLocker or App Control",
-	Activation:   "allow cmd.exe and batch files in the state folder in AppLocker or App Control",
+	Install:    "make sure that the state folder's disk has free space, and that the virus scanner does not remove files from that folder",
+	Activation: "make sure that no other program changes files in the state folder",
+	Scripts: "none is needed for Python, numpy, pandas and SciPy; the likely cause is that cmd.exe refuses batch files in an AppContainer, " +
+		"which may not list the parent folders, and there is no known remedy; if the error names a policy, allow cmd.exe and batch files " +
+		"in the state folder in AppLocker or App Control, and restart the agent",
 	ChildProcess: "allow programs in the state folder in AppLocker, App Control and the virus scanner",
 	NullDevice:   prepareSandbox,
 	Pipe:         "allow AppContainers to use their own pipes and loopback in the security software; multiprocessing and asyncio need them",
 	Paths:        prepareSandbox,
 }
 
-// payloadFiles uses a copy of this program as the package's, because virus scanners distrust generated executables and copies of
-// Windows' own.
-func payloadFiles() (map[string][]byte, error) {
+var scriptFiles = map[string][]byte{
+	"Scripts/." + program + "-post-link.bat":   []byte(`@echo linked>"%PREFIX%\` + linkedFile + "\"\r\n"),
+	"etc/conda/activate.d/" + program + ".bat": []byte("@set " + activatedVariable + "=" + activatedValue + "\r\n"),
+}
+
+// programCode returns a copy of this program, because virus scanners distrust generated executables and copies of Windows' own.
+func programCode() ([]byte, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	code, err := os.ReadFile(self)
-	return map[string][]byte{
-		programFile:                                code,
-		"Scripts/." + program + "-post-link.bat":   []byte(`@echo linked>"%PREFIX%\` + linkedFile + "\"\r\n"),
-		"etc/conda/activate.d/" + program + ".bat": []byte(`@set "` + activatedVariable + "=%CONDA_PREFIX%\"\r\n"),
-	}, err
+	return os.ReadFile(self)
 }
 
 // checkNamedPipe uses the only namespace in which an AppContainer may create pipes.
