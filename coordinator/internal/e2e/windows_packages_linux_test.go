@@ -68,7 +68,7 @@ func TestWindowsPython(t *testing.T) {
 	w.must("gridctl", "submit", "--wait", w.windowsJob("computed", "python activation.py", windowsPackages))
 
 	// msmpi has an activation script without an equivalent in Go, so cmd.exe must run all scripts.
-	w.submit(w.windowsJob("scripted", "python activation.py", windowsPackages+", msmpi"))
+	w.submit(w.windowsJob("scripted", "python activation.py", "python=3.11, msmpi"))
 	w.until("the agent declines the job", func() bool {
 		return strings.Contains(w.must("gridctl", "why", "scripted", "-o", "json").stdout, `"code": "scripts"`)
 	})
@@ -77,7 +77,9 @@ func TestWindowsPython(t *testing.T) {
 	w.expect(0, w.windows(installedAgent, "restart"))
 	w.must("gridctl", "results", "scripted", "--wait")
 	computed, scripted := w.read("computed-results", "units", "000000", "stdout"), w.read("scripted-results", "units", "000000", "stdout")
-	if computed != scripted || !strings.Contains(computed, "SSL_CERT_FILE") || !strings.Contains(computed, "XML_CATALOG_FILES") {
+	// Wine's cmd.exe misreads libxml2's script, so the second job leaves that package out.
+	const catalog = "XML_CATALOG_FILES file:///PREFIX_WITH_SLASHES/etc/xml/catalog\r\n"
+	if before, after, found := strings.Cut(computed, catalog); !found || before+after != scripted || !strings.Contains(scripted, "SSL_CERT_FILE") {
 		t.Errorf("the computed variables are\n%s\nbut the scripts set\n%s", computed, scripted)
 	}
 }

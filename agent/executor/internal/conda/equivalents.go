@@ -10,7 +10,7 @@ import (
 
 // equivalents has Go functions for the activation scripts that Python, numpy, pandas and SciPy bring along on win-64, so that
 // these install where cmd.exe cannot run batch files. The key is the SHA-256 of the script with LF line ends. A script that differs
-// in any other way is run by the shell. TestWindowsPython compares the functions with the current packages' scripts.
+// in any other way is run by the shell. TestWindowsPython fails if the current packages have another script.
 var equivalents = map[string]func(variableList) variableList{
 	"663ad0fc4505288643eb05eccc145103ecaf4713bcddd3466e1c378802bf7b7c": activateOpenSSL, // 3.2
 	"ea1259da89f48cea2179cf2d42d3b290146cbc8ae3e2b8fd64250a570923cf7c": activateOpenSSL, // 3.5 to 4.0

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"idlegrid/agent/executor/internal/host"
@@ -28,7 +29,7 @@ type commandError struct {
 }
 
 func (e *commandError) Error() string {
-	return e.err.Error() + "\n" + string(bytes.ToValidUTF8(bytes.TrimSpace(e.output), nil))
+	return strings.TrimSpace(e.err.Error() + "\n" + string(bytes.ToValidUTF8(bytes.TrimSpace(e.output), nil)))
 }
 
 func (e *commandError) Unwrap() error { return e.err }
