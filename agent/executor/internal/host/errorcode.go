@@ -11,7 +11,7 @@ import (
 // and nil unchanged.
 func WithErrorCode(err error) error {
 	if code, ok := errors.AsType[syscall.Errno](err); ok && runtime.GOOS == "windows" {
-		return fmt.Errorf("%w (Windows error %d)", err, code)
+		return fmt.Errorf("%w (Windows error %d)", err, uint32(code))
 	}
 	return err
 }
