@@ -20,3 +20,16 @@ func CanOpenDesktop(name string, access uintptr) bool {
 	desktop, _, _ := user32.NewProc("OpenDesktopW").Call(uintptr(unsafe.Pointer(windows.StringToUTF16Ptr(name))), 0, 0, access)
 	return desktop != 0
 }
+
+// DesktopLabel returns the integrity label of a desktop in SDDL. The handle stays open.
+func DesktopLabel(name string) (string, error) {
+	desktop, _, err := user32.NewProc("OpenDesktopW").Call(uintptr(unsafe.Pointer(windows.StringToUTF16Ptr(name))), 0, 0, desktopAccess)
+	if desktop == 0 {
+		return "", err
+	}
+	descriptor, err := windows.GetSecurityInfo(windows.Handle(desktop), windows.SE_WINDOW_OBJECT, windows.LABEL_SECURITY_INFORMATION)
+	if err != nil {
+		return "", err
+	}
+	return descriptor.String(), nil
+}

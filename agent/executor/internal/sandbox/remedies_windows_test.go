@@ -29,6 +29,10 @@ func printDesktop() error {
 	if sandbox.Confined && sandbox.CanOpenDesktop(name, switchDesktop) { // Wine grants every right.
 		return errors.New("the unit may switch the screen to its desktop")
 	}
+	// Wine does not store integrity labels.
+	if label, err := sandbox.DesktopLabel(name); err != nil || sandbox.Confined && !strings.Contains(label, ";;;LW)") {
+		return errors.Join(fmt.Errorf("the desktop's integrity label is %q", label), err)
+	}
 	fmt.Print(name)
 	return err
 }
