@@ -57,7 +57,7 @@ jobs:
           - {runner: ubuntu-24.04, platform: linux_amd64}
           - {runner: ubuntu-22.04, platform: linux_amd64} # GitHub retires it on 17 April 2027.
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 350
     defaults:
       run:
         shell: bash
@@ -67,13 +67,15 @@ jobs:
           name: packages
       - uses: mamba-org/setup-micromamba@v2
         if: runner.os != 'macOS'
+        continue-on-error: true # gridaccept then runs its other steps, and reports that Python's are missing.
         with:
           init-shell: none
       - name: Give /usr/local/bin to root, as the agent requires
         if: runner.os == 'macOS'
         run: sudo chown root:wheel /usr/local/bin
+      # Each step of gridaccept has a timeout, and this one exceeds their sum. It is below the job's, so that the report is kept.
       - name: Run the acceptance test
-        timeout-minutes: 80
+        timeout-minutes: 330
         run: |
           if [ "$RUNNER_OS" = Windows ]; then
             7z x gridaccept_*_${{ matrix.platform }}.zip
@@ -82,16 +84,16 @@ jobs:
             tar -xzf gridaccept_*_${{ matrix.platform }}.tar.gz
             sudo env "PATH=$PATH" ./gridaccept --previous previous --with-r
           fi
-      - name: Show the report
-        if: always()
-        run: |
-          cat acceptance.txt
-          sed '/^== /,$d; s/^/    /' acceptance.txt >>"$GITHUB_STEP_SUMMARY"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: report-${{ matrix.runner }}
           path: acceptance.txt
+      - name: Show the report
+        if: always()
+        run: |
+          cat acceptance.txt
+          sed '/^== /,$d; s/^/    /' acceptance.txt >>"$GITHUB_STEP_SUMMARY"
 
   # These tests run here with a real AppContainer and access lists, which wine lacks.
   windows-sandbox:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ func (t *trial) runInstallerCommands(commands [][]string) error {
 	defer t.ignoreInterrupts()()
 	for _, command := range commands {
 		err := t.runAll(command)
-		for attempt := 0; exitCode(err) == msiBusy && attempt < 30; attempt++ {
+		for exitCode(err) == msiBusy && time.Until(t.deadline) > defaultTimeout {
 			time.Sleep(10 * time.Second)
 			err = t.runAll(command)
 		}
@@ -112,24 +113,39 @@ func (t *trial) removeAndPurge() error {
 	if t.installed == "" {
 		return fmt.Errorf("%w: an installation", errMissing)
 	}
-	if !t.hasService() {
+	if _, err := os.Lstat(t.system.agent); errors.Is(err, fs.ErrNotExist) && !t.hasService() {
 		if err := t.purge(); err != nil {
 			return err
 		}
 		return fmt.Errorf("%w: an installed service", errMissing)
 	}
-	if err := t.remove(); err != nil {
-		return fmt.Errorf("%w; the agent is still installed: run %s, and delete %s",
-			err, strings.Join(t.system.remove(t.installed)[0], " "), t.system.state)
-	}
-	_, err := os.Stat(filepath.Join(t.system.state, "key.pem")) // Removal must keep the identity.
-	return errors.Join(err, t.purge())
-}
-
-func (t *trial) remove() error {
-	if err := t.runInstallerCommands(t.system.remove(t.installed)); err != nil {
+	gone, err := t.removeOrForce()
+	if !gone {
 		return err
 	}
+	_, keyErr := os.Stat(filepath.Join(t.system.state, "key.pem")) // Removal must keep the identity.
+	return errors.Join(err, keyErr, t.purge())
+}
+
+// removeOrForce removes the agent. If that fails, it returns the error, but tries again by force, so that later steps can install.
+func (t *trial) removeOrForce() (gone bool, err error) {
+	remove := t.system.remove(t.installed)
+	if err = t.runInstallerCommands(remove); err == nil {
+		err = t.awaitRemoval()
+	}
+	if err == nil {
+		return true, nil
+	}
+	for _, command := range slices.Concat(t.system.dropService, remove) {
+		_ = t.runInstallerCommands([][]string{command}) // It fails if its part is already gone. The transcript shows any error.
+	}
+	if t.awaitRemoval() != nil {
+		return false, fmt.Errorf("%w; the agent is still installed: run %s, and delete %s", err, strings.Join(remove[0], " "), t.system.state)
+	}
+	return true, fmt.Errorf("%w; a second attempt removed the agent", err)
+}
+
+func (t *trial) awaitRemoval() error {
 	return t.await(func() error { // Windows may delete a service later.
 		if _, err := os.Lstat(t.system.agent); !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s was left behind", t.system.agent)
@@ -144,5 +160,6 @@ func (t *trial) remove() error {
 // purge deletes the rest of an installation, including the state folder.
 func (t *trial) purge() error {
 	t.installed = "" // An agent that appears from now on is not this test's.
-	return errors.Join(t.runInstallerCommands(t.system.purge), os.RemoveAll(t.system.state))
+	err := t.runInstallerCommands(t.system.purge)
+	return errors.Join(err, t.await(func() error { return os.RemoveAll(t.system.state) })) // A virus scanner may hold a file open.
 }

@@ -28,54 +28,63 @@ const answerModule = "\x00asm\x01\x00\x00\x00" +
 	"\x0b\x11\x01\x00\x41\x00\x0b\x0b\x08\x00\x00\x00\x03\x00\x00\x0042\n" // a vector for the 3 bytes at address 8, and those
 
 const (
-	pythonPackages = "packages: [python=3.13, numpy]"
+	pythonPackages = "packages: [python=3.13]"
+	numpyPackages  = "packages: [python=3.13, numpy]"
 	wheelName      = "acceptance_wheel-1.0-py3-none-any.whl"
+	// gridctlTimedOut is the exit code for --timeout.
+	gridctlTimedOut = 124
 	// frozenFor is longer than the gap in time that probe.py waits for.
 	frozenFor = 8 * time.Second
 )
 
-// nativeSteps runs each check of probe.py as a job. The jobs share one environment.
+// nativeSteps runs the probes, and each check of probe.py, as a job. Most need no service, because runNative can do without.
 func (t *trial) nativeSteps() []step {
 	if !t.system.native {
 		return nil
 	}
-	python := func(check string, args ...string) func() error {
-		return func() error { return t.runJob(check, "passed", probeJob(check, args...)...) }
+	const python = "Python"
+	check := func(name string) func() error {
+		return func() error { return t.runPython(name, pythonJob(pythonPackages, name)) }
 	}
-	steps := []step{
-		t.selfTestStep(),
-		{name: "Python with numpy", required: true, run: func() error {
-			if _, err := exec.LookPath("micromamba"); err != nil {
-				return fmt.Errorf("%w: micromamba on PATH", errMissing)
-			}
-			return errors.Join(t.write("probe.py", probe), python("numpy")())
+	steps := []step{t.selfTestStep()}
+	if t.system.isWindows {
+		steps = append(steps, t.probeSteps()...)
+	}
+	steps = append(steps, []step{
+		{name: python, needs: unpackStep, timeout: downloadTimeout, run: check("start")},
+		{name: "Python with numpy", needs: python, timeout: downloadTimeout, run: func() error {
+			return t.runPython("numpy", pythonJob(numpyPackages, "numpy"))
 		}},
-		{name: "multiprocessing", run: python("multiprocessing")},
-		{name: "asyncio", run: python("asyncio")},
-		{name: "subprocess and the null device", run: python("devnull")},
-		{name: "files and real paths", run: python("paths")},
-		{name: "ssl and ctypes", run: python("libraries")},
-		{name: "a unit cannot read the agent's key", run: python("confined", filepath.ToSlash(filepath.Join(t.system.state, "key.pem")))},
-		{name: "the memory limit", run: t.exceedMemory},
-		{name: "freeze and resume", run: t.freezeAndResume},
-		{name: "a wheel", run: t.runWheel},
-	}
-	var further []step
-	if t.system.canPrepareSandbox {
-		further = append(further, step{name: "the null device, with a prepared sandbox", run: python("devnull")},
-			step{name: "real paths, with a prepared sandbox", run: python("paths")})
-	}
+		{name: "multiprocessing", needs: python, run: check("multiprocessing")},
+		{name: "asyncio", needs: python, run: check("asyncio")},
+		{name: "subprocess and the null device", needs: python, run: check("devnull")},
+		{name: "files and real paths", needs: python, run: check("paths")},
+		{name: "ssl and ctypes", needs: python, run: check("libraries")},
+		{name: "a unit cannot read the agent's key", needs: python, run: t.checkKeyIsUnreadable},
+		{name: "the memory limit", needs: python, run: t.exceedMemory},
+		{name: "freeze and resume", needs: python, run: t.freezeAndResume},
+		{name: "a wheel", needs: python, timeout: installTimeout, run: t.runWheel},
+	}...)
+	var last []step
 	if t.withR {
-		further = append(further, step{name: "R", run: t.runR})
+		last = []step{{name: "R", needs: unpackStep, timeout: downloadTimeout, run: t.runR}}
 	}
-	if t.system.canPrepareSandbox {
-		further = t.withPreparedSandbox(further)
+	if !t.system.isWindows {
+		return append(steps, last...)
 	}
-	return append(steps, further...)
+	steps = append(steps, step{name: "path length in Python", needs: python, run: func() error {
+		return t.runProbe("long-path", errWarning, pythonJob(pythonPackages, "long_path"))
+	}})
+	return append(steps, t.withPreparedSandbox(append([]step{
+		{name: "batch files, with a prepared sandbox", needs: prepareStep, run: t.probeBatchFiles},
+		// These do not need the step Python, because the preparation may be what Python lacked.
+		{name: "the null device, with a prepared sandbox", needs: prepareStep, timeout: installTimeout, run: check("devnull")},
+		{name: "real paths, with a prepared sandbox", needs: prepareStep, run: check("paths")},
+	}, last...))...)
 }
 
 func (t *trial) selfTestStep() step {
-	return step{name: "the sandbox's self-test", required: true, run: func() error { return t.doctor(judgeSandbox) }}
+	return step{name: "the sandbox's self-test", needs: "install", run: func() error { return t.doctor(judgeSandbox) }}
 }
 
 func (t *trial) write(name string, content []byte) error {
@@ -93,63 +102,126 @@ func platform() string {
 	return "platforms: linux-64"
 }
 
-func probeJob(check string, args ...string) []string {
-	command := strings.Join(append([]string{"python", "probe.py", check}, args...), `", "`)
-	return []string{`command: ["` + command + `"]`, "inputs: [probe.py]", "memory: 512MiB", pythonPackages, platform()}
+// nativeJob is a job of one unit.
+type nativeJob struct {
+	command  []string
+	input    string // the name of its only input
+	content  []byte // of that input
+	packages string // the line of job.yaml, if any
+	further  []string
 }
 
-// submit submits a job of one unit, with the given further lines in its job.yaml.
-func (t *trial) submit(name string, lines ...string) error {
-	lines = append([]string{"name: " + name, "units: {count: 1}", "retries: 0", "timeout: 3m"}, lines...)
-	if err := t.write(name+".yaml", []byte(strings.Join(lines, "\n")+"\n")); err != nil {
-		return err
+func pythonJob(packages, check string, args ...string) nativeJob {
+	return nativeJob{
+		command: append([]string{"python", "probe.py", check}, args...), input: "probe.py", content: probe,
+		packages: packages, further: []string{"memory: 512MiB"},
 	}
+}
+
+// writeJob writes the job.yaml of a job of one unit, with the given further lines.
+func (t *trial) writeJob(name string, lines ...string) error {
+	lines = append([]string{"name: " + name, "units: {count: 1}", "retries: 0", "timeout: 2m"}, lines...)
+	return t.write(name+".yaml", []byte(strings.Join(lines, "\n")+"\n"))
+}
+
+func (t *trial) writeNativeJob(name string, job nativeJob) error {
+	if job.packages != "" {
+		if _, err := exec.LookPath("micromamba"); err != nil {
+			return fmt.Errorf("%w: micromamba on PATH", errMissing)
+		}
+	}
+	lines := []string{`command: ["` + strings.Join(job.command, `", "`) + `"]`, "inputs: [" + job.input + "]", job.packages, platform()}
+	return errors.Join(t.write(job.input, job.content), t.writeJob(name, append(lines, job.further...)...))
+}
+
+func (t *trial) submit(name string) error {
 	return t.runAll([]string{t.tool("gridctl"), "submit", name + ".yaml"})
 }
 
-// result downloads a job's results, and returns one file of its unit.
-func (t *trial) result(name, file string) (string, error) {
-	folder, err := os.MkdirTemp(t.dir, name)
+// collect runs a command of gridctl that writes a job's results, and returns one file of its unit.
+func (t *trial) collect(file string, command ...string) (string, error) {
+	folder, err := os.MkdirTemp(t.dir, "results")
 	if err != nil {
 		return "", err
 	}
-	_, jobErr := t.run(t.tool("gridctl"), "results", name, "--wait", "--timeout", "10m", "-d", folder)
-	text, err := os.ReadFile(filepath.Join(folder, "units", "000000", file))
+	// gridctl must end before it is killed, so that it reports the job's state.
+	timeout := max(time.Until(t.deadline), minCommandTimeout) - 10*time.Second
+	_, jobErr := t.run(t.tool("gridctl"), append(command, "--timeout", timeout.Round(time.Second).String(), "-d", folder)...)
+	unit := filepath.Join(folder, "units", "000000")
+	text, err := os.ReadFile(filepath.Join(unit, file))
 	fmt.Fprintf(&t.transcript, "-- %s\n%s", file, plainLines(string(text)))
-	if jobErr != nil {
+	if jobErr == nil {
+		return string(text), err
+	}
+	if stderr, err := os.ReadFile(filepath.Join(unit, "stderr")); err == nil { // A unit that never started has none.
+		fmt.Fprintf(&t.transcript, "-- stderr\n%s", plainLines(string(stderr)))
+		jobErr = withLastLine(jobErr, string(stderr))
+	}
+	return string(text), jobErr
+}
+
+// result waits for a submitted job, and returns one file of its unit.
+func (t *trial) result(name, file string) (string, error) {
+	text, err := t.collect(file, "results", name, "--wait")
+	if err != nil {
 		_ = t.runAll([]string{t.tool("gridctl"), "why", name}) // for the transcript
-		return string(text), jobErr
 	}
-	return string(text), err
+	if exitCode(err) == gridctlTimedOut { // The job would keep a core from the next one.
+		err = errors.Join(err, t.runAll([]string{t.tool("gridctl"), "cancel", name, "--yes"}))
+	}
+	return text, err
 }
 
-func (t *trial) expectOutput(name, want string) error {
-	got, err := t.result(name, "stdout")
-	if err == nil && strings.TrimSpace(got) != want {
-		return fmt.Errorf("the unit printed %.100q instead of %q", got, want)
+// runNative runs a job, and returns one file of its unit. If the service would decline the job, gridctl runs it in the same kind of
+// sandbox, but under the tester's account. The service's self-test or installation has then already failed the test.
+func (t *trial) runNative(name, file string, job nativeJob) (string, error) {
+	if err := t.writeNativeJob(name, job); err != nil {
+		return "", err
 	}
-	return err
+	if !acceptsJob(t.findings, job.packages != "") {
+		t.notes = append(t.notes, "run by gridctl, because the service cannot run this job")
+		return t.collect(file, "run", name+".yaml")
+	}
+	if err := t.submit(name); err != nil {
+		return "", err
+	}
+	return t.result(name, file)
 }
 
-func (t *trial) runJob(name, want string, lines ...string) error {
-	if err := t.submit(name, lines...); err != nil {
+// printed returns a function that checks a unit's output.
+func printed(want string) func(got string, err error) error {
+	return func(got string, err error) error {
+		if err == nil && strings.TrimSpace(got) != want {
+			return fmt.Errorf("the unit printed %.100q instead of %q", got, want)
+		}
 		return err
 	}
-	return t.expectOutput(name, want)
+}
+
+func (t *trial) runPython(name string, job nativeJob) error {
+	return printed("passed")(t.runNative(name, "stdout", job))
 }
 
 func (t *trial) runWebAssembly() error {
-	if err := t.write("answer.wasm", []byte(answerModule)); err != nil {
+	if err := errors.Join(t.write("answer.wasm", []byte(answerModule)), t.writeJob("answer", "program: answer.wasm")); err != nil {
 		return err
 	}
-	return t.runJob("answer", "42", "program: answer.wasm")
+	if err := t.submit("answer"); err != nil {
+		return err
+	}
+	return printed("42")(t.result("answer", "stdout"))
+}
+
+func (t *trial) checkKeyIsUnreadable() error {
+	key := filepath.Join(t.system.state, "key.pem")
+	if _, err := os.Stat(key); err != nil {
+		return fmt.Errorf("%w: the agent's key: %w", errMissing, err)
+	}
+	return t.runPython("confined", pythonJob(pythonPackages, "confined", filepath.ToSlash(key)))
 }
 
 func (t *trial) exceedMemory() error {
-	if err := t.submit("greedy", probeJob("greedy")...); err != nil {
-		return err
-	}
-	meta, err := t.result("greedy", "meta.json")
+	meta, err := t.runNative("greedy", "meta.json", pythonJob(pythonPackages, "greedy"))
 	switch {
 	case err == nil:
 		return errors.New("a unit used twice its memory limit")
@@ -161,7 +233,13 @@ func (t *trial) exceedMemory() error {
 
 // freezeAndResume pauses the agent while a unit runs that ends only after it has been frozen.
 func (t *trial) freezeAndResume() error {
-	if err := t.submit("frozen", probeJob("frozen")...); err != nil {
+	if !acceptsJob(t.findings, true) {
+		return fmt.Errorf("%w: a service that runs jobs with packages", errMissing)
+	}
+	if err := t.writeNativeJob("frozen", pythonJob(pythonPackages, "frozen")); err != nil {
+		return err
+	}
+	if err := t.submit("frozen"); err != nil {
 		return err
 	}
 	status := func(want string) error {
@@ -179,7 +257,7 @@ func (t *trial) freezeAndResume() error {
 	if err := errors.Join(status(`"frozen": true`), t.sleep(frozenFor), t.runAll([]string{t.system.agent, "resume"})); err != nil {
 		return err
 	}
-	return t.expectOutput("frozen", "passed")
+	return printed("passed")(t.result("frozen", "stdout"))
 }
 
 func (t *trial) runWheel() error {
@@ -206,14 +284,17 @@ func (t *trial) runWheel() error {
 	if err := t.write(wheelName, wheel.Bytes()); err != nil {
 		return err
 	}
-	return t.runJob("wheel", "passed", append(probeJob("wheel"), "wheels: ["+wheelName+"]")...)
+	job := pythonJob(pythonPackages, "wheel")
+	job.further = append(job.further, "wheels: ["+wheelName+"]")
+	return t.runPython("wheel", job)
 }
 
 func (t *trial) runR() error {
-	if err := t.write("answer.R", []byte("library(stats)\ncat(median(c(41, 43)))\n")); err != nil {
-		return err
+	job := nativeJob{
+		command: []string{"Rscript", "answer.R"}, input: "answer.R", content: []byte("library(stats)\ncat(median(c(41, 43)))\n"),
+		packages: "packages: [r-base]",
 	}
-	if err := t.runJob("r", "42", "command: Rscript answer.R", "inputs: [answer.R]", "packages: [r-base]", platform()); err != nil {
+	if err := printed("42")(t.runNative("r", "stdout", job)); err != nil {
 		return fmt.Errorf("%w: %w", errWarning, err)
 	}
 	return nil

@@ -2,12 +2,13 @@
 // system's installer, runs jobs through the service, removes the package and writes one report.
 //
 // It uses only the commands that the manual gives to operators. steps.go lists the steps, and system.go the commands of each
-// operating system.
+// operating system. On Windows, the program also runs itself as a job, to probe the sandbox: see probes.go.
 package main
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -28,6 +29,9 @@ type options struct {
 }
 
 func main() {
+	if len(os.Args) > 2 && os.Args[1] == probeVerb {
+		os.Exit(probeMain(os.Args[2], os.Args[3:]))
+	}
 	var o options
 	cmd := &cobra.Command{
 		Use:   "gridaccept",
@@ -56,21 +60,7 @@ func accept(cmd *cobra.Command, o options) (err error) {
 	defer func() { err = errors.Join(err, t.close()) }()
 	phases := t.phases()
 	r := newReport(fmt.Sprintf("%s on %s/%s", filepath.Base(t.agentPackage), runtime.GOOS, runtime.GOARCH), slices.Concat(phases...))
-	// The report is written after every step, so that it survives a timeout of the whole run.
-	write := func() error { return os.WriteFile(o.report, []byte(r.String()), 0o644) } //nolint:gosec // It has no secrets.
-	if err := write(); err != nil {
-		return err
-	}
-	done := 0
-	for _, phase := range phases {
-		for result := range t.runPhase(phase) {
-			fmt.Fprintln(cmd.OutOrStdout(), result)
-			r.results[done] = result
-			done++
-			err = write() // The cleanup must run even if this fails, and the last write has everything.
-		}
-	}
-	if err != nil {
+	if err := t.runPhases(phases, r, o.report, cmd.OutOrStdout()); err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "\n%s\nwrote %s\n", r.verdict(), o.report)
@@ -78,4 +68,28 @@ func accept(cmd *cobra.Command, o options) (err error) {
 		return fmt.Errorf("the acceptance test did not pass; %s has each command and its output", o.report)
 	}
 	return nil
+}
+
+// runPhases fills in a report. It writes the file after every step, so that the report survives if the test is killed.
+func (r *runner) runPhases(phases [][]step, rep report, file string, progress io.Writer) error {
+	done := 0
+	write := func() error {
+		if done < len(rep.results) {
+			rep.results[done].reason = "the test was at this step"
+		}
+		return os.WriteFile(file, []byte(rep.String()), 0o644) //nolint:gosec // It has no secrets.
+	}
+	err := write()
+	if err != nil {
+		return err
+	}
+	for _, phase := range phases {
+		for result := range r.runPhase(phase) {
+			fmt.Fprintln(progress, result)
+			rep.results[done] = result
+			done++
+			err = write() // The cleanup must run even if this fails, and the last write has everything.
+		}
+	}
+	return err
 }

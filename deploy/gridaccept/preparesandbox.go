@@ -7,24 +7,25 @@ import (
 	"strings"
 )
 
+// prepareStep names the step that those with a prepared sandbox need.
+const prepareStep = "prepare-sandbox"
+
 // withPreparedSandbox puts steps between gridagent prepare-sandbox and its undoing.
 func (t *trial) withPreparedSandbox(steps []step) []step {
 	attempted := false
-	prepare := step{name: "prepare-sandbox", run: func() error {
-		attempted = true
+	prepare := step{name: prepareStep, needs: "install", run: func() error {
+		attempted, t.findings = true, nil
 		// The agent repeats its self-test only when it starts.
-		if err := t.runInstallerCommands([][]string{{t.system.agent, "prepare-sandbox"}, {t.system.agent, "restart"}}); err != nil {
-			return err
-		}
-		return t.doctor(judgePreparedSandbox)
+		return t.runInstallerCommands([][]string{{t.system.agent, "prepare-sandbox"}, {t.system.agent, "restart"}})
 	}}
+	selfTest := step{name: "the self-test, with a prepared sandbox", needs: prepareStep, run: func() error { return t.doctor(judgePreparedSandbox) }}
 	undo := step{name: "undo prepare-sandbox", cleanup: true, run: func() error {
 		if !attempted {
 			return fmt.Errorf("%w: a prepared sandbox", errMissing)
 		}
 		return t.undoPrepareSandbox()
 	}}
-	return slices.Concat([]step{prepare}, steps, []step{undo})
+	return slices.Concat([]step{prepare, selfTest}, steps, []step{undo})
 }
 
 // undoPrepareSandbox runs the command twice. It prints each change, so the second run shows whether the first left anything behind.
@@ -41,17 +42,11 @@ func (t *trial) undoPrepareSandbox() error {
 
 // judgePreparedSandbox warns if a check still fails that prepare-sandbox should fix. The step is optional, so that is no failure.
 func judgePreparedSandbox(findings []finding) error {
-	if err := judgeSandbox(findings); err != nil && !errors.Is(err, errWarning) {
+	if err := judgeSandbox(findings); isFailure(err) {
 		return err
 	}
-	var unfixed []string
-	for _, check := range []string{"sandbox: null device", "sandbox: paths"} {
-		if !slices.Contains(findings, finding{check, "ok"}) {
-			unfixed = append(unfixed, check)
-		}
-	}
-	if len(unfixed) > 0 {
-		return fmt.Errorf("%w: the step did not fix %s", errWarning, strings.Join(unfixed, ", "))
+	if unfixed := notOK(findings, "sandbox: null device", "sandbox: paths"); unfixed != "" {
+		return fmt.Errorf("%w: the step did not fix %s", errWarning, unfixed)
 	}
 	return nil
 }

@@ -13,6 +13,11 @@ from pathlib import Path
 FROZEN_SECONDS = 5
 
 
+def check_start() -> None:
+    """The interpreter comes from the job's packages, and has imported the modules above."""
+    assert os.path.samefile(sys.prefix, os.environ["CONDA_PREFIX"])
+
+
 def check_numpy() -> None:
     numpy = importlib.import_module("numpy")
     assert round(numpy.linalg.det(2 * numpy.eye(3))) == 8
@@ -47,6 +52,23 @@ def check_paths() -> None:
         assert file.resolve(strict=True).read_text() == "42"
     for path in (__file__, sys.executable):
         assert os.path.isfile(os.path.realpath(path, strict=True))
+
+
+def check_long_path() -> None:
+    """Creates a path as long as joblib's, and prints the outcome like the probes in probes.go."""
+    temp = tempfile.gettempdir()
+    folder = Path(temp, "d" * 96)
+    file = folder / ("f" * 60)
+    subject = f"a path of {len(str(file))} characters in the temporary folder, which has {len(temp)}"
+    try:
+        folder.mkdir()
+        short = Path(temp, "short")
+        short.touch()
+        short.rename(file)  # Unlike open, this reports Windows' error code.
+    except OSError as error:
+        print(f"failed {subject}: {error.strerror} (error {getattr(error, 'winerror', error.errno)})")
+    else:
+        print(f"ok {subject}")
 
 
 def check_libraries() -> None:

@@ -18,7 +18,7 @@ const (
 type result struct {
 	step       string
 	outcome    outcome
-	reason     string // empty if the step passed
+	reason     string // why it did not pass, and what it observed
 	transcript string // the step's commands and their output
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,21 +12,29 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
+// The timeouts of all steps together must stay below the workflow's.
 const (
-	commandTimeout = 25 * time.Minute // above the timeout of a job, so that gridctl reports that one
-	awaitTimeout   = 90 * time.Second
+	defaultTimeout  = 3 * time.Minute
+	installTimeout  = 8 * time.Minute  // for a step that runs the system's installer
+	downloadTimeout = 15 * time.Minute // for the first job of an environment
+
+	// minCommandTimeout lets a step clean up and collect evidence after its own timeout.
+	minCommandTimeout = 45 * time.Second
+	awaitTimeout      = 90 * time.Second
 )
 
 type step struct {
 	name string
 	run  func() error
-	// required means that the phase cannot continue if this step fails.
-	required bool
-	// cleanup means that the step runs even after a required step has failed, or after Ctrl-C.
+	// needs names an earlier step of the phase. This step runs only if that one has passed, with or without a warning.
+	needs string
+	// cleanup means that the step runs even after Ctrl-C.
 	cleanup bool
+	timeout time.Duration // 0: defaultTimeout
 }
 
 // A step wraps one of these errors to end with another outcome than a failure.
@@ -43,26 +52,30 @@ type runner struct {
 	dir        string // the working directory of the commands
 	env        []string
 	transcript strings.Builder
+	deadline   time.Time // of the current step
+	notes      []string  // for the current step's line in the report, whatever its outcome
 }
 
 // runPhase runs steps in order, and yields the result of each.
 func (r *runner) runPhase(steps []step) iter.Seq[result] {
 	return func(yield func(result) bool) {
-		blocked := ""
+		causes := map[string]string{} // for each step that has not passed, the first step in its chain that did not
 		for _, s := range steps {
-			if r.ctx.Err() != nil {
-				blocked = "interrupted"
-			}
-			res := result{step: s.name, outcome: notRun, reason: blocked}
-			if s.cleanup {
+			res := result{step: s.name, outcome: notRun}
+			switch {
+			case s.cleanup:
 				resume := r.ignoreInterrupts()
 				res = r.runStep(s)
 				resume()
-			} else if blocked == "" {
+			case r.ctx.Err() != nil:
+				res.reason = "interrupted"
+			case causes[s.needs] != "":
+				res.reason = fmt.Sprintf("it needs the step %q", causes[s.needs])
+			default:
 				res = r.runStep(s)
 			}
-			if s.required && (res.outcome == failed || res.outcome == notRun) && blocked == "" {
-				blocked = fmt.Sprintf("it needs the step %q", s.name)
+			if res.outcome == failed || res.outcome == notRun {
+				causes[s.name] = cmp.Or(causes[s.needs], s.name)
 			}
 			if !yield(res) {
 				return
@@ -80,24 +93,35 @@ func (r *runner) ignoreInterrupts() (resume func()) {
 
 func (r *runner) runStep(s step) result {
 	r.transcript.Reset()
+	r.deadline, r.notes = time.Now().Add(cmp.Or(s.timeout, defaultTimeout)), nil
 	err := s.run()
 	res := result{step: s.name, outcome: failed, transcript: token.ReplaceAllString(r.transcript.String(), "TOKEN")}
 	switch {
 	case err == nil:
 		res.outcome = passed
-		return res
 	case errors.Is(err, errWarning):
 		res.outcome = warned
 	case errors.Is(err, errMissing):
 		res.outcome = notRun
 	}
-	res.reason = token.ReplaceAllString(strings.ReplaceAll(err.Error(), "\n", "; "), "TOKEN")
+	if err != nil {
+		r.notes = slices.Insert(r.notes, 0, withCode(err))
+	}
+	res.reason = token.ReplaceAllString(strings.ReplaceAll(strings.Join(r.notes, "\n"), "\n", "; "), "TOKEN")
 	return res
+}
+
+// withCode returns an error's text with the system's number for it, because Windows translates the text.
+func withCode(err error) string {
+	if code, ok := errors.AsType[syscall.Errno](err); ok {
+		return fmt.Sprintf("%v (error %d)", err, uint32(code))
+	}
+	return err.Error()
 }
 
 // run runs a command and returns its standard output. Its error includes the last line of standard error that is not a hint.
 func (r *runner) run(name string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, commandTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, max(time.Until(r.deadline), minCommandTimeout))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	var stdout, stderr bytes.Buffer
@@ -110,13 +134,21 @@ func (r *runner) run(name string, args ...string) (string, error) {
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return out, nil
 	}
-	fmt.Fprintf(&r.transcript, "[%v]\n", err)
-	for _, line := range slices.Backward(strings.Split(problems, "\n")) {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = errors.New("killed after the step's timeout")
+	}
+	fmt.Fprintf(&r.transcript, "[%s]\n", withCode(err))
+	return out, withLastLine(fmt.Errorf("%s: %w", filepath.Base(name), err), problems)
+}
+
+// withLastLine adds the last line of a program's output that is not a hint to its error.
+func withLastLine(err error, output string) error {
+	for _, line := range slices.Backward(strings.Split(plainLines(output), "\n")) {
 		if line != "" && !strings.HasPrefix(line, "hint: ") {
-			return out, fmt.Errorf("%s: %w: %.300s", filepath.Base(name), err, line)
+			return fmt.Errorf("%w: %.300s", err, line)
 		}
 	}
-	return out, fmt.Errorf("%s: %w", filepath.Base(name), err)
+	return err
 }
 
 // plainLines returns text as valid UTF-8 in which every line ends with a line feed.
@@ -154,7 +186,7 @@ func (r *runner) await(check func() error) error {
 		r.transcript.Reset()
 		r.transcript.WriteString(before)
 		err := check()
-		if err == nil || time.Now().After(deadline) {
+		if err == nil || time.Now().After(deadline) || time.Now().After(r.deadline) {
 			return err
 		}
 		if err := r.sleep(time.Second); err != nil {

@@ -7,63 +7,92 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// phases returns all steps. Each phase has a grid of its own, and starts and ends on a PC without an agent.
-func (t *trial) phases() [][]step {
-	var office, server []string
-	officeSteps := []step{
-		{name: "a damaged token installs no agent", run: t.refuseDamagedToken},
-		{name: "install", required: true, run: func() error { return t.install(t.agentPackage, "office", office...) }},
-		{name: "account and access rights", run: t.checkConfinement},
-		{name: "keep_awake is on", run: t.checkKeepAwake},
-		{name: "doctor", run: func() error { return t.doctor(judgeAll) }},
+// The first steps of each phase that installs an agent.
+const (
+	unpackStep = "unpack the tools"
+	gridStep   = "start a grid"
+)
+
+// phases returns all steps. Each phase with an agent has a grid of its own, and starts and ends on a PC without an agent.
+func (t *trial) phases() (phases [][]step) {
+	var features []string
+	if t.system.native {
+		features = []string{"native"}
+	}
+	if t.system.isWindows {
+		phases = append(phases, named("windows", t.protectionSteps()))
+	}
+	// This phase is the first, so that nothing that another has left behind can affect the jobs.
+	phases = append(phases, t.phase("jobs", append([]step{
+		t.installStep("install", t.agentPackage, "always-on", features...), // It works although the tester is at the PC.
+		{name: "WebAssembly", needs: "install", run: t.runWebAssembly},
+	}, t.nativeSteps()...)...))
+
+	office := []step{
+		{name: "a damaged token installs no agent", needs: gridStep, timeout: installTimeout, run: t.refuseDamagedToken},
+		t.installStep("install", t.agentPackage, "office", features...),
+		{name: "account and access rights", needs: "install", run: t.checkConfinement},
+		{name: "keep_awake is on", needs: "install", run: t.checkKeepAwake},
+		{name: "doctor", needs: "install", run: func() error { return t.doctor(judgeAll) }},
 	}
 	if t.system.native {
-		office, server = append(office, "native"), append(server, "native")
-		officeSteps = append(officeSteps, t.selfTestStep())
+		office = append(office, t.selfTestStep())
 	}
-	phases := [][]step{
-		t.phase("office", officeSteps...),
-		// An always-on agent works although the tester is at the PC.
-		t.phase("jobs", append([]step{
-			{name: "install", required: true, run: func() error { return t.install(t.agentPackage, "always-on", server...) }},
-			{name: "WebAssembly", run: t.runWebAssembly},
-		}, t.nativeSteps()...)...),
-	}
+	phases = append(phases, t.phase("office", office...))
+
 	if t.previousPackage != "" {
+		const upgrade = "upgrade and keep the identity"
+		install := t.installStep("install "+versionOf(t.previousPackage), t.previousPackage, "always-on")
 		phases = append(phases, t.phase("upgrade",
-			step{name: "install " + versionOf(t.previousPackage), required: true, run: func() error { return t.install(t.previousPackage, "always-on") }},
-			step{name: "upgrade and keep the identity", required: true, run: t.upgrade},
-			step{name: "WebAssembly", run: t.runWebAssembly},
+			install,
+			step{name: upgrade, needs: install.name, timeout: installTimeout, run: t.upgrade},
+			step{name: "WebAssembly", needs: upgrade, run: t.runWebAssembly},
 		))
 	}
 	// This phase is late, because a service manager that misses the crash may also fail to remove the service.
 	phases = append(phases, t.phase("crash",
-		step{name: "install", required: true, run: func() error { return t.install(t.agentPackage, "always-on") }},
-		step{name: "the service restarts", run: t.restartAfterCrash},
+		t.installStep("install", t.agentPackage, "always-on"),
+		step{name: "the service restarts", needs: "install", run: t.restartAfterCrash},
 	))
-	if t.withSleep { // It is the last, because Windows sleeps again two minutes after a timer has woken it.
+	if t.withSleep { // It is the last to install, because Windows sleeps again two minutes after a timer has woken it.
 		phases = append(phases, t.wakePhase())
+	}
+	if t.system.isWindows {
+		phases = append(phases, named("windows", []step{{name: "blocked files", run: t.findBlockedFiles}}))
 	}
 	return phases
 }
 
 // phase puts steps between the start of a grid and the removal of the agent.
 func (t *trial) phase(name string, steps ...step) []step {
-	steps = append([]step{{name: "start a grid", required: true, run: t.startGrid}}, steps...)
-	steps = append(steps, step{name: "remove", cleanup: true, run: func() error {
+	start := []step{{name: unpackStep, run: t.unpackTools}, {name: gridStep, needs: unpackStep, run: t.startGrid}}
+	remove := step{name: "remove", cleanup: true, timeout: installTimeout, run: func() error {
 		for _, command := range t.system.describe {
 			_ = t.runAll(command) // The transcript shows any error.
 		}
 		t.recordLogs()
 		return errors.Join(t.removeAndPurge(), t.stopGrid())
-	}})
-	for i := range steps {
-		steps[i].name = name + ": " + steps[i].name
+	}}
+	return named(name, slices.Concat(start, steps, []step{remove}))
+}
+
+// named adds the name of a phase to those of its steps.
+func named(phase string, steps []step) []step {
+	for i, s := range steps {
+		steps[i].name = phase + ": " + s.name
+		if s.needs != "" {
+			steps[i].needs = phase + ": " + s.needs
+		}
 	}
 	return steps
+}
+
+func (t *trial) installStep(name, file, class string, features ...string) step {
+	return step{name: name, needs: gridStep, timeout: installTimeout, run: func() error { return t.install(file, class, features...) }}
 }
 
 func (t *trial) refuseDamagedToken() error {
@@ -85,8 +114,9 @@ func (t *trial) refuseDamagedToken() error {
 		err = errors.New("the installer left the service behind")
 	}
 	if t.hasService() {
-		if removal := t.remove(); removal != nil {
-			return errors.Join(err, removal)
+		gone, removal := t.removeOrForce()
+		if err = errors.Join(err, removal); !gone {
+			return err
 		}
 	}
 	return errors.Join(err, t.purge())

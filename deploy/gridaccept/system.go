@@ -12,8 +12,8 @@ type system struct {
 	agent  string // the installed program
 	state  string // the agent's state folder
 	native bool   // whether the system has a sandbox for native jobs
-	// canPrepareSandbox is set if the agent has the command prepare-sandbox.
-	canPrepareSandbox bool
+	// isWindows adds the probes and prepare-sandbox.
+	isWindows bool
 
 	// agentPackage and toolPackage are the ends of the packages' file names, in which %s is the processor type.
 	agentPackage, toolPackage string
@@ -28,6 +28,8 @@ type system struct {
 	remove func(file string) [][]string
 	purge  [][]string
 	kill   func(pid int) []string
+	// dropService gets rid of a service that has resisted its removal.
+	dropService [][]string
 
 	// service is a command that fails, or prints nothing, unless the service is installed.
 	service []string
@@ -62,11 +64,12 @@ func debian(r *runner) system {
 		install: func(file, token string, features ...string) [][]string {
 			return [][]string{{"dpkg", "-i", file}, append([]string{agent, "join", token}, flags(features)...), {"systemctl", "start", "gridagent"}}
 		},
-		upgrade: func(file string) [][]string { return [][]string{{"dpkg", "-i", file}} },
-		remove:  func(string) [][]string { return [][]string{{"dpkg", "-r", "gridagent"}} },
-		purge:   [][]string{{"dpkg", "-P", "gridagent"}},
-		kill:    killOnUnix,
-		service: []string{"systemctl", "cat", "gridagent"},
+		upgrade:     func(file string) [][]string { return [][]string{{"dpkg", "-i", file}} },
+		remove:      func(string) [][]string { return [][]string{{"dpkg", "-r", "gridagent"}} },
+		purge:       [][]string{{"dpkg", "-P", "gridagent"}},
+		kill:        killOnUnix,
+		dropService: [][]string{{"systemctl", "kill", "--signal=KILL", "gridagent"}},
+		service:     []string{"systemctl", "cat", "gridagent"},
 		confinement: []expectation{
 			{command: []string{"systemctl", "show", "--property=User", "gridagent"}, want: "User=idlegrid\n"},
 			{command: []string{"stat", "--format=%U %a", "/var/lib/idlegrid/agent"}, want: "idlegrid 700"},
@@ -110,7 +113,7 @@ func windows() system {
 	const log = "msiexec.log"
 	msiexec := func(action, file string) []string { return []string{"msiexec", action, file, "/qn", "/liwe+", log} }
 	return system{
-		agent: filepath.Join(os.Getenv("ProgramFiles"), "idlegrid", "gridagent.exe"), state: state, native: true, canPrepareSandbox: true,
+		agent: filepath.Join(os.Getenv("ProgramFiles"), "idlegrid", "gridagent.exe"), state: state, native: true, isWindows: true,
 		agentPackage: "_windows_%s.msi", toolPackage: "_windows_%s.zip",
 		unpack: unzip,
 		install: func(file, token string, features ...string) [][]string {
@@ -120,10 +123,11 @@ func windows() system {
 			}
 			return [][]string{command}
 		},
-		upgrade: func(file string) [][]string { return [][]string{msiexec("/i", file)} },
-		remove:  func(file string) [][]string { return [][]string{msiexec("/x", file)} },
-		kill:    func(pid int) []string { return []string{"taskkill", "/F", "/PID", strconv.Itoa(pid)} },
-		service: []string{"reg", "query", `HKLM\SYSTEM\CurrentControlSet\Services\gridagent`},
+		upgrade:     func(file string) [][]string { return [][]string{msiexec("/i", file)} },
+		remove:      func(file string) [][]string { return [][]string{msiexec("/x", file)} },
+		kill:        func(pid int) []string { return []string{"taskkill", "/F", "/PID", strconv.Itoa(pid)} },
+		dropService: [][]string{{"sc", "delete", "gridagent"}, {"taskkill", "/F", "/FI", "SERVICES eq gridagent"}},
+		service:     []string{"reg", "query", `HKLM\SYSTEM\CurrentControlSet\Services\gridagent`},
 		confinement: []expectation{
 			{command: []string{"reg", "query", `HKLM\SYSTEM\CurrentControlSet\Services\gridagent`, "/v", "ObjectName"}, want: account},
 			{command: []string{"icacls", state}, want: account, unwanted: "(I)"}, // no inherited rights

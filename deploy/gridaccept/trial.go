@@ -25,6 +25,8 @@ type trial struct {
 	previousPackage string // optional
 	toolPackages    []string
 	installed       string // the package of the agent that may be installed now
+	// findings are from the last run of doctor in this phase.
+	findings []finding
 
 	coordinator *exec.Cmd // nil until it has started
 }
@@ -102,11 +104,9 @@ func (t *trial) tool(name string) string {
 	return filepath.Join(t.dir, "tools", t.system.tools, name+filepath.Ext(t.system.agent))
 }
 
-// startGrid starts a new grid with a coordinator on loopback, and logs in as a submitter.
-func (t *trial) startGrid() error {
-	if err := t.checkUnused(); err != nil { // An earlier phase may have failed to remove its agent.
-		return err
-	}
+// unpackTools gives a phase fresh tools, without a grid.
+func (t *trial) unpackTools() error {
+	t.findings = nil
 	for _, folder := range []string{"tools", "grid", "login"} {
 		if err := os.RemoveAll(filepath.Join(t.dir, folder)); err != nil {
 			return err
@@ -120,6 +120,14 @@ func (t *trial) startGrid() error {
 		if err := t.system.unpack(file, tools); err != nil {
 			return fmt.Errorf("%s: %w", filepath.Base(file), err)
 		}
+	}
+	return nil
+}
+
+// startGrid starts a new grid with a coordinator on loopback, and logs in as a submitter.
+func (t *trial) startGrid() error {
+	if err := t.checkUnused(); err != nil { // An earlier phase may have failed to remove its agent.
+		return err
 	}
 	program := t.tool("gridcoordinator")
 	if _, err := t.run(program, "init", "--state", "grid"); err != nil {

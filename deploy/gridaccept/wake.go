@@ -2,17 +2,20 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strings"
+	"time"
 )
+
+// wakeTimeout leaves the tester time to wake a PC whose timer has failed.
+const wakeTimeout = 25 * time.Minute
 
 // wakePhase puts the PC to sleep, so it runs only with --with-sleep.
 func (t *trial) wakePhase() []step {
+	const rights = "the service may set timers and suspend"
 	return t.phase("wake",
-		step{name: "install", required: true, run: func() error { return t.install(t.agentPackage, "office", "wake") }},
+		t.installStep("install", t.agentPackage, "office", "wake"),
 		// doctor checks the rights of the service, and try-wake checks the hardware.
-		step{name: "the service may set timers and suspend", required: true, run: func() error { return t.doctor(judgeWake) }},
-		step{name: "a timer wakes this PC", run: func() error {
+		step{name: rights, needs: "install", run: func() error { return t.doctor(judgeWake) }},
+		step{name: "a timer wakes this PC", needs: rights, timeout: wakeTimeout, run: func() error {
 			// Otherwise the agent would set a timer too, and could suspend the PC again.
 			if err := t.runAll([]string{t.system.agent, "policy", "set", "wake", "false"}); err != nil {
 				return err
@@ -25,14 +28,8 @@ func (t *trial) wakePhase() []step {
 // judgeWake accepts an agent that can sleep and wake by a timer. It ignores the adapter, because the test's grid is on
 // loopback.
 func judgeWake(findings []finding) error {
-	var problems []string
-	for _, check := range []string{"wake: sleep state", "wake: timer", "wake: suspend"} {
-		if !slices.Contains(findings, finding{check, "ok"}) {
-			problems = append(problems, check)
-		}
-	}
-	if len(problems) > 0 {
-		return fmt.Errorf("not ok: %s", strings.Join(problems, ", "))
+	if problems := notOK(findings, "wake: sleep state", "wake: timer", "wake: suspend"); problems != "" {
+		return fmt.Errorf("not ok: %s", problems)
 	}
 	return nil
 }

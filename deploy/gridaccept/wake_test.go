@@ -24,8 +24,8 @@ func TestSleepsOnlyOnRequest(t *testing.T) {
 
 func TestJudgeWake(t *testing.T) {
 	for want, findings := range map[string][]finding{
-		"<nil>":                              {{"wake: sleep state", "ok"}, {"wake: adapter", "warning"}, {"wake: timer", "ok"}, {"wake: suspend", "ok"}},
-		"not ok: wake: timer, wake: suspend": {{"wake: sleep state", "ok"}, {"wake: timer", "warning"}},
+		"<nil>":                              {{"wake: sleep state", "ok", ""}, {"wake: adapter", "warning", ""}, {"wake: timer", "ok", ""}, {"wake: suspend", "ok", ""}},
+		"not ok: wake: timer, wake: suspend": {{"wake: sleep state", "ok", ""}, {"wake: timer", "warning", ""}},
 	} {
 		if got := fmt.Sprint(judgeWake(findings)); got != want {
 			t.Errorf("got %q, want %q", got, want)

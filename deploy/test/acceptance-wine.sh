@@ -26,9 +26,10 @@ for name in gridcoordinator gridctl; do zip -qj "$packages/${name}_1.0.2_windows
 # micromamba cannot make TLS connections under wine, so Linux's gridctl solves the jobs' packages into the Windows user's cache.
 micromamba create -q -y -p "$work/micromamba" --platform win-64 --override-channels -c conda-forge --no-deps micromamba
 cp "$work/micromamba/Library/bin/micromamba.exe" "$prefix/drive_c/windows"
-printf '%s\n' 'name: solve' 'command: python -V' 'units: 1' 'platforms: win-64' \
-  "$(grep -o 'packages: \[python[^"]*' deploy/gridaccept/jobs.go)" >"$work/job.yaml"
-XDG_CACHE_HOME=$prefix/drive_c/users/$(id -un)/AppData/Local bin/gridctl validate "$work/job.yaml"
+grep -o 'packages: \[python[^"]*' deploy/gridaccept/jobs.go | while read -r line; do
+  printf '%s\n' 'name: solve' 'command: python -V' 'units: 1' 'platforms: win-64' "$line" >"$work/job.yaml"
+  XDG_CACHE_HOME=$prefix/drive_c/users/$(id -un)/AppData/Local bin/gridctl validate "$work/job.yaml"
+done
 # numpy needs the C library from its packages instead of wine's.
 deploy/test/wine.sh run "$prefix" reg add 'HKCU\Software\Wine\AppDefaults\python.exe\DllOverrides' /v ucrtbase /d native,builtin
 
