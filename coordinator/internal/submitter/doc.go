@@ -10,6 +10,7 @@
 // The others each do one thing without the grid: draft decides what goes with a job, from a job.yaml or a line that parallel has read.
 // sent and unsent describe the files that it has and lacks, and offer adds the rest of its folder, after a question through keyboard.
 // local runs it on this machine, results stores its results, reuse caches them, and verify plans and judges checks.
+// flush puts results on disk before the grid may delete its copy.
 // warnings words the warnings about results for every caller.
 // winpath recognises Windows paths, and releasedir signs and reads agent releases.
 // software decides which of the user's programs go with a job, from the installations that pythonenv, condaenv and rlibrary read.

@@ -136,14 +136,18 @@ class NamedMap:
             found.update({(str(name), str(new)): old and str(old) for name, new, old in entries})
         return found
 
-    def save(self, results: dict[int, tuple[bytes, bytes]]) -> None:
-        """Save the encoded result and the standard output of each index."""
+    def save(self, results: dict[int, tuple[bytes, bytes]]) -> list[Path]:
+        """Save the encoded result and the standard output of each index. Return the new files."""
+        files = {}
         if results:
             name = f"{self._version}-{min(results)}-{len(results)}"
             printed = {index: data for index, (_, data) in results.items()}
             if any(printed.values()):
-                _write_records(self.folder / "printed" / name, printed)
-            _write_records(self.folder / "results" / name, {index: data for index, (data, _) in results.items()})
+                files[self.folder / "printed" / name] = printed
+            files[self.folder / "results" / name] = {index: data for index, (data, _) in results.items()}
+        for path, records in files.items():
+            _write_records(path, records)
+        return list(files)
 
     def saved_results(self, calls: int) -> Iterator[tuple[int, bytes, bytes]]:
         """Yield each saved index, result and standard output. The calls whose records are damaged are left out, and so run again."""

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from ._decode_objects import quote
 from ._files import OUTSIDE_FOLDER, Attachment
+from ._flush import flush_before_seal, flush_now
 from ._jobfolder import Changes
 from ._named import NamedMap
 from ._notice import Notify, warning
@@ -47,6 +48,7 @@ class Returned:
         path = project / self._kept / f"{self._count}-{name}.pickle"
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(pickled)
+        flush_before_seal(self._server, path.parent, path)
         return path
 
     def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
@@ -76,6 +78,8 @@ class Returned:
         refused |= _rest_of_databases(names, refused)
         self._withhold(changes.files, project, refused)
         if not (names := names - refused.keys()):
+            if named and refused:
+                flush_now(self._server)
             return []
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
@@ -83,6 +87,8 @@ class Returned:
                                   provisional=rewritten is None)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
+        if named:  # A saved call never runs again, even if a power cut has lost its files.
+            flush_now(self._server)
         if text := answer.get("warning"):
             self._notify(warning(text, "if calls read, append to or skip existing files, add your versions to inputs=", topic="overwritten"))
         # gridctl skips a database that was only opened.
@@ -124,6 +130,8 @@ class Returned:
             kept.parent.mkdir(parents=True, exist_ok=True)
             (files / name).chmod((files / name).stat().st_mode & 0o666)
             when_unlocked(functools.partial(shutil.move, files / name, kept))
+        if reasons:
+            flush_before_seal(self._server, project / self._kept, project / self._kept / str(self._count))
         for reason, names in by_reason.items():
             self._notify(warning(f"calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}"))
 

@@ -111,6 +111,23 @@ class ReturnedFiles(CallTest):
         self.assertEqual(list(self.executor().map(write, range(3), name="m")), [0, 1, 2])
         self.assertEqual((self.delivered(), len(self.grid.jobs)), (["0.txt", "1.txt", "2.txt"], 1))
 
+    def flush_requests(self, function, **options):
+        server = self.grid.files_server
+        with mock.patch.object(server, "ask", wraps=server.ask) as ask, self.executor(progress=False) as grid:
+            list(grid.map(function, [0], **options))
+        return [call.kwargs for call in ask.call_args_list if call.args == ("flush",)]
+
+    def test_only_a_named_map_flushes_returned_files_at_once(self):
+        write = self.cell("def f(i): open('a.txt', 'w').close()")["f"]
+        self.assertEqual(self.flush_requests(write), [])
+        os.remove("a.txt")
+        now, saved = self.flush_requests(write, name="m")
+        self.assertEqual((now, os.path.dirname(saved["path"])), ({"now": True}, str(self.project / ".idlegrid/m/results")))
+
+    def test_withheld_files_are_flushed_before_the_seal(self):
+        kept, = self.flush_requests(self.cell("def f(i): open('a.exe', 'w').close()")["f"])
+        self.assertEqual(os.listdir(kept["path"]), ["a.exe"])
+
     def test_a_database_and_its_log_are_withheld_together(self):
         write = self.cell("def f(files):\n    for name, text in files: open(name, 'w').write(text)")["f"]
         first = [("a.db", "1"), ("b.db-wal", "1")]

@@ -23,6 +23,8 @@ type Folder struct {
 	Notify func(notice.Notice)
 	// OnChanged, if set, keeps a unit's changed folder instead of repairing it, and receives its new path.
 	OnChanged func(unit uint64, movedTo string)
+	// Flusher lasts through all rounds, so that no unit is flushed twice.
+	Flusher results.Flusher
 
 	open     *results.Folder // nil between rounds
 	verified time.Time       // when the rows were last checked against the disk
@@ -39,6 +41,7 @@ func (f *Folder) Open() (_ *results.Folder, err error) {
 		if f.open, err = results.Open(f.Dir, f.Label); err != nil {
 			return nil, FolderError{err}
 		}
+		f.open.SetFlusher(&f.Flusher)
 	}
 	return f.open, nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -64,6 +66,11 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, load
 func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver.Hooks) (err error) {
 	checks := checkProgress{app: d.app}
 	hooks.Stdout, hooks.Stderr, hooks.Notify = d.output(d.stdout), d.output(d.stderr), d.notify
+	for _, output := range []io.Writer{d.stdout, d.stderr} {
+		if file, ok := output.(*os.File); ok {
+			hooks.OutputFiles = append(hooks.OutputFiles, file)
+		}
+	}
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
 	if hooks.OnMissing = d.warnOfObserved; d.loaded != nil {
 		hooks.Review = d.loaded.Review

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/collect"
+	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -32,7 +33,12 @@ type Source interface {
 // Hooks connect a delivery to its caller. All are optional, except the writers for exports that print.
 type Hooks struct {
 	Stdout, Stderr io.Writer // for the units' own output
-	Notify         func(notice.Notice)
+	// OutputFiles are the files behind Stdout and Stderr. Those that are regular files are flushed before a seal.
+	OutputFiles []*os.File
+	// Flush replaces this system's calls for flushing.
+	Flush flush.Method
+
+	Notify func(notice.Notice)
 	// OnStatus is that of collect.Options, and OnFilled is called when the wait and the download have ended in any way.
 	OnStatus func(context.Context, job.Status)
 	OnFilled func()
@@ -176,6 +182,7 @@ func Run(ctx context.Context, source Source, o Options, h Hooks) (_ *Report, err
 // throughFolder is the sequence with a results folder.
 func (d *delivery) throughFolder(ctx context.Context) (err error) {
 	sink := &collect.Folder{Dir: d.Dir, Label: d.description.Label, Notify: d.hooks.Notify}
+	sink.Flusher.Method = d.hooks.Flush
 	if d.options.Replace {
 		if sink.Dir, err = results.Staging(d.Dir, jobs.JobID(sink.Label.ID)); err != nil {
 			return err
@@ -347,13 +354,4 @@ func (d *delivery) combine(ctx context.Context, folder *results.Folder) (err err
 		d.Combined, err = d.hooks.Combine(ctx, folder)
 	}
 	return err
-}
-
-// sync puts the results safely on disk if a seal may follow, after which they are the only copy.
-func (d *delivery) sync(_ context.Context, folder *results.Folder) error {
-	if !d.options.Sync && (d.Steps.Seal == SealNever || !d.Complete()) {
-		return nil
-	}
-	d.Stage = Filling
-	return folder.Sync()
 }

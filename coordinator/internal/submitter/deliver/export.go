@@ -103,6 +103,9 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 			options.Except = []string{path.Clean(o.From)}
 		}
 	}
+	if d.needsSync() {
+		options.Flush = d.hooks.Flush.Files
+	}
 	var outputs []string
 	options.OnDelivered = func(name string) {
 		if len(outputs) < results.MaxRecordedOutputs {

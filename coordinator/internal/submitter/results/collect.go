@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -41,6 +42,9 @@ type CollectOptions struct {
 	Protection Protection
 	// OnDelivered receives each path that counts for Collected.Files. It is optional.
 	OnDelivered func(path string)
+	// Flush receives the delivered files and the backups, as flush.Method.Files takes them. That includes the files that the target
+	// already had, because an interrupted Collect may have written them. It is optional.
+	Flush func(target *os.Root, names []string) error
 }
 
 // Withheld is a result file that Collect did not deliver.
@@ -88,6 +92,9 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	if err == nil {
 		err = c.applyEffects()
 	}
+	if err == nil && o.Flush != nil {
+		err = o.Flush(target.root, c.unflushed)
+	}
 	if err != nil {
 		err = fmt.Errorf("collect the results into %s: %w", dir, err)
 	}
@@ -109,6 +116,7 @@ type collection struct {
 	earlier []earlierFile // sorted by key
 	result  Collected
 
+	unflushed     []string             // for CollectOptions.Flush
 	updatedInputs map[[2]string]string // see updatedInputLike; nil until it is needed
 }
 
@@ -138,6 +146,7 @@ func (c *collection) deliverAll() error {
 }
 
 func (c *collection) countDelivered(name string) {
+	c.unflushed = append(c.unflushed, name)
 	if c.result.Files++; c.options.OnDelivered != nil {
 		c.options.OnDelivered(name)
 	}

@@ -49,6 +49,7 @@ func (c *collection) makeFolder(name string) error {
 	if _, blocked, err := c.target.inspect(inside); blocked != nil || err != nil {
 		return err
 	}
+	c.unflushed = append(c.unflushed, name+"/")
 	return c.target.makeFolder(name)
 }
 

@@ -95,6 +95,6 @@ func (c *collection) backUp(name string, existing fs.FileInfo) error {
 	if _, err := c.target.write(backup, content, false, existing); err != nil {
 		return fmt.Errorf("keep its earlier version in %s: %w", folder, err)
 	}
-	c.result.Unsent.BackupFolder = folder
+	c.result.Unsent.BackupFolder, c.unflushed = folder, append(c.unflushed, backup)
 	return nil
 }

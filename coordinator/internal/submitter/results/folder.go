@@ -80,6 +80,7 @@ type Folder struct {
 	replaced   bool
 	parameters Parameters // nil: none
 	rows       *Rows
+	flusher    *Flusher
 
 	mu       sync.Mutex    // guards everything below
 	combined bool          // whether there may be a combined/
@@ -98,7 +99,7 @@ func Open(dir string, job Job) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.job, f.combined = job, true
+	f.job, f.combined, f.flusher = job, true, &Flusher{}
 	if err := f.prepare(); err != nil {
 		return nil, errors.Join(err, f.release())
 	}

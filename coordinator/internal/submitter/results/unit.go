@@ -134,6 +134,7 @@ func (f *Folder) Put(unit uint64, r *Result) error {
 		return err
 	}
 	digest, err := f.write(unitFolder(unit), r, &unit)
+	f.flusher.forget(unit)
 	if err != nil {
 		return fmt.Errorf("write unit %d: %w", unit, err)
 	}

@@ -30,6 +30,8 @@ func (h *handle) answer() (any, error) {
 		return selectFolders(start, h.Path)
 	case requestOffer:
 		return h.offer(start)
+	case requestFlush:
+		return start, h.flush()
 	case requestDescribe:
 		var j sent.Job
 		err := readDescription(h.Path, &j)

@@ -100,7 +100,7 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 	return result.State, nil
 }
 
-func (j *gridJob) ack(ctx context.Context) error {
+func (j *gridJob) ack(ctx context.Context, beforeSeal func() error) error {
 	if j.job.Status(ctx); j.job.Ended() != "" { // Status learns whether another handle has ended it.
 		return nil
 	}
@@ -108,6 +108,9 @@ func (j *gridJob) ack(ctx context.Context) error {
 	err := j.job.EachUnit(ctx, func(_ uint64, u job.Unit) { complete = complete && u.Status == ledger.Accepted })
 	if err == nil && !complete {
 		return j.cancel(ctx)
+	}
+	if err == nil {
+		err = beforeSeal()
 	}
 	if err == nil {
 		_, err = deliver.Seal(ctx, j.job, true, nil)

@@ -23,8 +23,8 @@ type servedJob interface {
 	describe() (label results.Job, state string)
 	// follow writes the results into the folder and reports them to h. It returns the final state.
 	follow(ctx context.Context, folder *results.Folder, h *handle) (state string, err error)
-	// ack seals a complete job, and cancels any other live one.
-	ack(context.Context) error
+	// ack seals a complete job, unless beforeSeal fails. It cancels any other live job.
+	ack(ctx context.Context, beforeSeal func() error) error
 	cancel(context.Context) error
 }
 
@@ -100,7 +100,7 @@ func (h *handle) run(ctx context.Context) (err error) {
 	h.server.mu.Unlock()
 	switch h.closing {
 	case requestAck:
-		err = errors.Join(err, j.ack(ctx))
+		err = errors.Join(err, j.ack(ctx, h.server.unflushed.Flush))
 	case requestCancel:
 		err = errors.Join(err, j.cancel(ctx))
 	}

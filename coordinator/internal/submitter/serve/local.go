@@ -71,8 +71,8 @@ func (j *localJob) describe() (results.Job, string) {
 	return results.Job{ID: jobs.Digest(j.build.ID()), Name: m.Name, Units: m.Units}, gridclient.StateRunning
 }
 
-func (j *localJob) ack(context.Context) error    { return nil }
-func (j *localJob) cancel(context.Context) error { return nil }
+func (j *localJob) ack(context.Context, func() error) error { return nil }
+func (j *localJob) cancel(context.Context) error            { return nil }
 
 func (j *localJob) follow(ctx context.Context, folder *results.Folder, h *handle) (string, error) {
 	label, _ := j.describe()

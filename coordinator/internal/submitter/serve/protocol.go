@@ -42,6 +42,7 @@ const (
 	requestDescribe   = "describe"
 	requestFolders    = "folders"
 	requestOffer      = "offer"
+	requestFlush      = "flush"
 )
 
 type request struct {
@@ -57,11 +58,12 @@ type request struct {
 	Replace      bool     `json:"replace"`
 	Rewritten    []string `json:"rewritten"`
 	Provisional  bool     `json:"provisional"`
+	Now          bool     `json:"now"`
 }
 
 // fileRequests returns the requests about the user's files, which older servers lack.
 func fileRequests() []string {
-	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer}
+	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush}
 }
 
 func (r *request) opens() bool {
@@ -116,6 +118,10 @@ func parseRequest(line []byte) (r request, err error) {
 		if r.Path == "" {
 			missing = "path"
 		} else if r.Request == requestCollect && r.Into == "" {
+			missing = "into"
+		}
+	case requestFlush:
+		if r.Path != "" && r.Into == "" {
 			missing = "into"
 		}
 	case requestAttach:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -50,6 +51,8 @@ type Options struct {
 	Warn func(error)
 	// Answers are those of the login, for the request offer.
 	Answers offer.Answers
+	// Flush replaces this system's calls for flushing. It is optional.
+	Flush flush.Method
 }
 
 type server struct {
@@ -61,6 +64,7 @@ type server struct {
 	backupFolder string        // see results.UnsentOptions
 	checkPool    chan struct{} // asks for a count of the cores
 	work         sync.WaitGroup
+	unflushed    flush.Queue // the files to flush before the next seal
 
 	mu          sync.Mutex // guards the fields below, and handle.closing
 	handles     map[string]*handle
@@ -76,6 +80,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
 		handles: map[string]*handle{}, outputs: map[string][]string{}, backupFolder: results.NewBackupFolder(), needsBackup: map[string]bool{},
 	}
+	s.unflushed.Method = o.Flush
 	defer s.out.close()
 	if s.backend, err = o.Open(ctx); err != nil {
 		s.out.send(newErrorEvent("", err))

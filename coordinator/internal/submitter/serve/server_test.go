@@ -170,7 +170,7 @@ func FuzzReadRequests(f *testing.F) {
 			}
 		}
 		err := readRequests(strings.NewReader(input), func(r request, err error) {
-			if lines--; err == nil && (r.ID == "" || r.opens() && r.Path+r.Job == "") || err != nil && jobs.KindOf(err) != jobs.Invalid {
+			if lines--; err == nil && (r.ID == "" || r.opens() && r.Request != requestFlush && r.Path+r.Job == "") || err != nil && jobs.KindOf(err) != jobs.Invalid {
 				t.Errorf("%+v, %v", r, err)
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
 )
@@ -84,6 +85,11 @@ type session struct {
 
 func startSession(t testing.TB, backend Backend) *session {
 	t.Helper()
+	return startSessionWith(t, backend, flush.Method{})
+}
+
+func startSessionWith(t testing.TB, backend Backend, method flush.Method) *session {
+	t.Helper()
 	requests, in := io.Pipe()
 	out, events := io.Pipe()
 	ctx, signal := context.WithCancel(context.Background())
@@ -91,7 +97,7 @@ func startSession(t testing.TB, backend Backend) *session {
 	s := &session{t: t, in: in, out: out, signal: signal, events: make(chan event, 1000), wait: sync.OnceValue(func() error { return <-ended })}
 	go func() {
 		open := func(context.Context) (Backend, error) { return backend, nil }
-		ended <- errors.Join(Run(ctx, Options{In: requests, Out: events, Open: open, Warn: func(err error) { t.Log(err) }}), events.Close())
+		ended <- errors.Join(Run(ctx, Options{In: requests, Out: events, Open: open, Flush: method, Warn: func(err error) { t.Log(err) }}), events.Close())
 	}()
 	go func() {
 		defer close(s.events)

@@ -1,0 +1,158 @@
+// Package flush puts files on disk that were written earlier, by this process or by an interrupted one. Call it before the grid may
+// delete its copy of them.
+//
+// It skips a file that was moved, deleted or replaced by a link, because the user has then taken it over. It also skips a file system that
+// does not support flushing, because no job could ever be sealed there.
+package flush
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// fewFiles is how many files are flushed one by one even if their whole file system could be. That would also wait for the
+	// data of other programs.
+	fewFiles = 16
+	// concurrency lets a journal commit several files at once, and hides the latency of a network share.
+	concurrency = 8
+)
+
+// Method has a system's calls for flushing. The zero value stands for those of this system.
+type Method struct {
+	// File flushes one file or folder. It is called concurrently.
+	File func(*os.File) error
+	// Drive empties the cache of the drive that has a file or folder. It is nil if File does that.
+	Drive func(*os.File) error
+	// FileSystem flushes all files on the file system of a folder. It is nil if the system cannot do that.
+	FileSystem func(*os.File) error
+}
+
+func (m Method) orNative() Method {
+	if m.File == nil {
+		return native()
+	}
+	return m
+}
+
+// Files flushes some files below a root, and each folder that leads to them. The names have slashes, and that of a folder ends with one.
+func (m Method) Files(root *os.Root, names []string) error {
+	m = m.orNative()
+	folders := foldersOf(names)
+	if m.FileSystem != nil && len(names) > fewFiles {
+		return explain(oncePerDevice(root, folders, m.FileSystem))
+	}
+	var group errgroup.Group
+	for i := range min(concurrency, len(names)) {
+		group.Go(func() (err error) {
+			for ; i < len(names) && err == nil; i += concurrency {
+				if !strings.HasSuffix(names[i], "/") {
+					err = apply(root, names[i], openIfRegular, m.File)
+				}
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	for i := 0; i < len(folders) && err == nil; i++ {
+		err = apply(root, folders[i], openFolder, m.File)
+	}
+	if err == nil && m.Drive != nil {
+		err = oncePerDevice(root, folders, m.Drive)
+	}
+	return explain(err)
+}
+
+// FileSystemOf flushes the whole file system of a root, and reports whether this system can do that.
+func (m Method) FileSystemOf(root *os.Root) (bool, error) {
+	if m = m.orNative(); m.FileSystem == nil {
+		return false, nil
+	}
+	return true, explain(apply(root, ".", openFolder, m.FileSystem))
+}
+
+// Output flushes a redirected output. It does nothing for a terminal or a pipe.
+func (m Method) Output(file *os.File) error {
+	m = m.orNative()
+	info, err := file.Stat()
+	if errors.Is(err, errNoHandle) {
+		return nil
+	} else if err != nil || !info.Mode().IsRegular() {
+		return explain(ignoreUnsupported(err))
+	}
+	if err = ignoreUnsupported(m.File(file)); err == nil && m.Drive != nil {
+		err = ignoreUnsupported(m.Drive(file))
+	}
+	return explain(err)
+}
+
+// foldersOf returns each folder that leads to one of the names once.
+func foldersOf(names []string) (folders []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		for folder := path.Dir(name); !seen[folder]; folder = path.Dir(folder) {
+			seen[folder], folders = true, append(folders, folder)
+		}
+	}
+	return folders
+}
+
+// oncePerDevice flushes one of the folders on each device. Any of them may be a mount point.
+func oncePerDevice(root *os.Root, folders []string, flush func(*os.File) error) error {
+	seen := map[uint64]bool{}
+	for _, folder := range folders {
+		err := apply(root, folder, openFolder, func(file *os.File) error {
+			info, err := file.Stat()
+			if err != nil || seen[deviceOf(info)] {
+				return err
+			}
+			seen[deviceOf(info)] = true
+			return flush(file)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func openIfRegular(root *os.Root, name string) (*os.File, error) {
+	info, err := root.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() && info.Mode()&os.ModeIrregular == 0 { // A file in OneDrive may be irregular.
+		return nil, err
+	}
+	return openFile(root, name, info)
+}
+
+// apply opens a file or folder and flushes it. open returns nil for one that needs no flush.
+func apply(root *os.Root, name string, open func(*os.Root, string) (*os.File, error), flush func(*os.File) error) error {
+	file, err := open(root, name)
+	switch {
+	case isGone(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("in %s: %w", root.Name(), err)
+	case file == nil:
+		return nil
+	}
+	return errors.Join(ignoreUnsupported(flush(file)), file.Close())
+}
+
+func ignoreUnsupported(err error) error {
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, errNoFlush) {
+		return nil
+	}
+	return err
+}
+
+func explain(err error) error {
+	if err != nil {
+		return fmt.Errorf("write the results to the disk: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,12 @@
+package flush
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// On macOS, fsync only sends a file to the drive. os.File.Sync also empties the drive's whole cache, which is too slow for each file.
+func native() Method {
+	return Method{File: systemCall("fsync", unix.Fsync), Drive: (*os.File).Sync}
+}
