@@ -26,6 +26,7 @@ func (t *trial) runInstallerCommands(commands [][]string) error {
 	defer t.ignoreInterrupts()()
 	for _, command := range commands {
 		err := t.runAll(command)
+		// Stop waiting for another installation while there is still time for this one.
 		for exitCode(err) == msiBusy && time.Until(t.deadline) > defaultTimeout {
 			time.Sleep(10 * time.Second)
 			err = t.runAll(command)

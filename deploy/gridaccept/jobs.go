@@ -173,7 +173,7 @@ func (t *trial) result(name, file string) (string, error) {
 }
 
 // runNative runs a job, and returns one file of its unit. If the service would decline the job, gridctl runs it in the same kind of
-// sandbox, but under the tester's account. The service's self-test or installation has then already failed the test.
+// sandbox, but under the tester's account. An earlier step has then already failed.
 func (t *trial) runNative(name, file string, job nativeJob) (string, error) {
 	if err := t.writeNativeJob(name, job); err != nil {
 		return "", err

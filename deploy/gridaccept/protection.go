@@ -13,8 +13,9 @@ const defenderQuery = "try { $s = Get-MpComputerStatus -ErrorAction Stop; $p = G
 	"catch { 'cannot query Defender: ' + $_.FullyQualifiedErrorId; exit 1 }; " +
 	"'AMRunningMode', 'RealTimeProtectionEnabled', 'BehaviorMonitorEnabled', 'AntivirusSignatureVersion' | " +
 	"ForEach-Object { $_ + '=' + $s.$_ }; " +
-	"'MAPSReporting', 'CloudBlockLevel', 'PUAProtection', 'ExclusionPath', 'AttackSurfaceReductionRules_Ids', " +
-	"'AttackSurfaceReductionRules_Actions' | ForEach-Object { $_ + '=' + ($p.$_ -join ',') }"
+	"'MAPSReporting', 'CloudBlockLevel', 'PUAProtection', 'AttackSurfaceReductionRules_Ids', " +
+	"'AttackSurfaceReductionRules_Actions' | ForEach-Object { $_ + '=' + ($p.$_ -join ',') }; " +
+	"'ExcludedPaths=' + ($p.ExclusionPath | Measure-Object).Count"
 
 // appControl is a kind of application control. Its query describes its state, and reports whether it may block unsigned programs.
 type appControl struct {

@@ -33,23 +33,49 @@ done
 # numpy needs the C library from its packages instead of wine's.
 deploy/test/wine.sh run "$prefix" reg add 'HKCU\Software\Wine\AppDefaults\python.exe\DllOverrides' /v ucrtbase /d native,builtin
 
-if deploy/test/wine.sh run "$prefix" "$work/gridaccept.exe" --packages 'C:\packages' --previous 'C:\packages\previous' \
-  --report 'C:\report.txt' </dev/null 2>&1 | cat; then
-  echo "FAIL: gridaccept passed without a sandbox" >&2
-  exit 1
-fi
 report=$prefix/drive_c/report.txt
-[ -z "${1:-}" ] || cp "$report" "$1"
+fail() { echo "FAIL: $*" >&2 && exit 1; }
+accept() { # FLAG...
+  if deploy/test/wine.sh run "$prefix" "$work/gridaccept.exe" --packages 'C:\packages' --report 'C:\report.txt' "$@" </dev/null 2>&1 | cat; then
+    fail "gridaccept passed without a sandbox"
+  fi
+}
+steps() { # OUTCOMES [REASON]
+  sed -nE "/^== /q; s/^($1) +([^:]+: [^:]+):.*${2:-}.*/\2/p" "$report"
+}
 
+accept --previous 'C:\packages\previous'
+[ -z "${1:-}" ] || cp "$report" "$1"
 # Exactly these steps must fail. Wine has no access lists, firewall, AppContainer or memory limit, and does not notice that a
 # service has ended. A job with a wheel needs micromamba.
-sed -nE '/^== /q; s/^(FAILED|not run) +([^:]+: [^:]+):.*/\2/p' "$report" | diff - <(cat <<'END'
-office: account and access rights
+steps 'FAILED|not run' | diff - <(cat <<'END'
+jobs: loopback
 jobs: a unit cannot read the agent's key
 jobs: the memory limit
 jobs: a wheel
+office: account and access rights
 crash: the service restarts
 crash: remove
+END
+)
+steps warning | diff - <(printf '%s\n' 'windows: Defender' 'office: doctor')
+[ -z "$(steps '[A-Za-z]+' 'run by gridctl')" ] || fail "the service did not run every job"
+
+# Without a service, gridctl must run the probes and Python.
+echo damaged >"$packages/gridagent_1.0.2_windows_amd64.msi"
+accept
+steps ok 'run by gridctl' | diff - <(cat <<'END'
+jobs: batch files
+jobs: the desktop
+jobs: path length
+jobs: Python
+jobs: Python with numpy
+jobs: multiprocessing
+jobs: asyncio
+jobs: subprocess and the null device
+jobs: files and real paths
+jobs: ssl and ctypes
+jobs: path length in Python
 END
 )
 echo PASS
