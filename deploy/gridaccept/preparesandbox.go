@@ -18,7 +18,9 @@ func (t *trial) withPreparedSandbox(steps []step) []step {
 		// The agent repeats its self-test only when it starts.
 		return t.runInstallerCommands([][]string{{t.system.agent, "prepare-sandbox"}, {t.system.agent, "restart"}})
 	}}
-	selfTest := step{name: "the self-test, with a prepared sandbox", needs: prepareStep, run: func() error { return t.doctor(judgePreparedSandbox) }}
+	selfTest := step{name: "the self-test, with a prepared sandbox", needs: prepareStep, run: func() error {
+		return t.doctor(judgePreparedSandbox)
+	}}
 	undo := step{name: "undo prepare-sandbox", cleanup: true, run: func() error {
 		if !attempted {
 			return fmt.Errorf("%w: a prepared sandbox", errMissing)

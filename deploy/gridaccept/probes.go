@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf16"
@@ -39,7 +40,7 @@ func (t *trial) probeSteps() []step {
 				return err
 			}
 			defer listener.Close()
-			return t.runOwnProbe("loopback", errors.New("the sandbox is faulty"), listener.Addr().String())
+			return t.runOwnProbe("loopback", errors.New("the sandbox is faulty"), portOf(listener))
 		}},
 		{name: "path length", needs: unpackStep, run: func() error { return t.runOwnProbe("paths", errWarning) }},
 	}
@@ -117,21 +118,23 @@ func probeMain(name string, args []string) (exitCode int) {
 }
 
 // loopback checks that a unit can reach its own listener, as Python's asyncio does, but not one outside the sandbox.
-func (p prober) loopback(outside string) {
+func (p prober) loopback(outsidePort string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err == nil {
-		err = errors.Join(dial(listener.Addr().String()), listener.Close())
+		err = errors.Join(dial(portOf(listener)), listener.Close())
 	}
 	p.report(err, "connect within the sandbox")
-	if err := dial(outside); err != nil {
+	if err := dial(outsidePort); err != nil {
 		p.report(nil, "a listener outside is unreachable: %s", withCode(err))
 	} else {
 		p.report(errors.New("the unit connected to it"), "a listener outside is unreachable")
 	}
 }
 
-func dial(address string) error {
-	connection, err := net.DialTimeout("tcp", address, dialTimeout)
+func portOf(listener net.Listener) string { return strconv.Itoa(listener.Addr().(*net.TCPAddr).Port) }
+
+func dial(port string) error {
+	connection, err := net.DialTimeout("tcp", "127.0.0.1:"+port, dialTimeout) //nolint:gosec // It is always loopback.
 	if err != nil {
 		return err
 	}

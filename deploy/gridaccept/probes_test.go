@@ -39,7 +39,7 @@ func TestLoopbackProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	probe := func(p prober) { p.loopback(listener.Addr().String()) }
+	probe := func(p prober) { p.loopback(portOf(listener)) }
 	if got := judged(t, probe); got.outcome != warned || !strings.Contains(got.reason, "the unit connected") {
 		t.Errorf("a reachable listener: %s", got)
 	}

@@ -136,10 +136,8 @@ func integrityLevel() (string, error) {
 		win.Tokenmandatorylabel
 		_ [64]byte // for the SID
 	}
-	var size uint32
-	//nolint:gosec // a system call
-	err := win.GetTokenInformation(win.GetCurrentProcessToken(), win.TokenIntegrityLevel, (*byte)(unsafe.Pointer(&label)), uint32(unsafe.Sizeof(label)), &size)
-	if err != nil {
+	buffer, size := (*byte)(unsafe.Pointer(&label)), uint32(unsafe.Sizeof(label)) //nolint:gosec // a system call
+	if err := win.GetTokenInformation(win.GetCurrentProcessToken(), win.TokenIntegrityLevel, buffer, size, &size); err != nil {
 		return "unknown", err
 	}
 	return label.Label.Sid.String(), nil

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"unsafe"
@@ -66,8 +65,12 @@ func queryAppLocker() (state string, blocks bool, err error) {
 		}
 		parts, blocks = append(parts, part), blocks || rules > 0 && enforced
 	}
+	system32, err := win.GetSystemDirectory()
+	if err != nil {
+		return "", false, err
+	}
 	policies := 0
-	err = filepath.WalkDir(filepath.Join(os.Getenv("SystemRoot"), `System32\AppLocker\MDM`), func(_ string, entry fs.DirEntry, err error) error {
+	err = filepath.WalkDir(filepath.Join(system32, "AppLocker", "MDM"), func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && strings.EqualFold(entry.Name(), "Policy") {
 			policies++
 		}
