@@ -36,7 +36,8 @@ deploy/test/wine.sh run "$prefix" reg add 'HKCU\Software\Wine\AppDefaults\python
 report=$prefix/drive_c/report.txt
 fail() { echo "FAIL: $*" >&2 && exit 1; }
 accept() { # FLAG...
-  if deploy/test/wine.sh run "$prefix" "$work/gridaccept.exe" --packages 'C:\packages' --report 'C:\report.txt' "$@" </dev/null 2>&1 | cat; then
+  local flags=(--packages 'C:\packages' --report 'C:\report.txt' "$@")
+  if deploy/test/wine.sh run "$prefix" "$work/gridaccept.exe" "${flags[@]}" </dev/null 2>&1 | cat; then
     fail "gridaccept passed without a sandbox"
   fi
 }
@@ -61,10 +62,10 @@ END
 steps warning | diff - <(printf '%s\n' 'windows: Defender' 'office: doctor')
 [ -z "$(steps '[A-Za-z]+' 'run by gridctl')" ] || fail "the service did not run every job"
 
-# Without a service, gridctl must run the probes and Python.
+# Without a service, gridctl must run the probes and Python. Some warn, depending on the display and the user's name.
 echo damaged >"$packages/gridagent_1.0.2_windows_amd64.msi"
 accept
-steps ok 'run by gridctl' | diff - <(cat <<'END'
+steps 'ok|warning' 'run by gridctl' | diff - <(cat <<'END'
 jobs: batch files
 jobs: the desktop
 jobs: path length
