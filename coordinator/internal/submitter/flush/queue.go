@@ -36,16 +36,12 @@ func (q *Queue) Flush() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for dir, names := range q.names {
-		root, err := os.OpenRoot(dir)
-		if err == nil {
-			err = errors.Join(q.Method.Files(root, slices.Sorted(maps.Keys(names))), root.Close())
-		} else if isGone(err) {
-			err = nil
-		} else {
-			err = explain(err)
-		}
-		if err != nil {
-			return err
+		if root, err := os.OpenRoot(dir); err == nil {
+			if err := errors.Join(q.Method.Files(root, slices.Sorted(maps.Keys(names))), root.Close()); err != nil {
+				return err
+			}
+		} else if !isGone(err) {
+			return explain(err)
 		}
 		delete(q.names, dir)
 	}

@@ -63,7 +63,9 @@ type request struct {
 
 // fileRequests returns the requests about the user's files, which older servers lack.
 func fileRequests() []string {
-	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush}
+	return []string{
+		requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush,
+	}
 }
 
 func (r *request) opens() bool {
