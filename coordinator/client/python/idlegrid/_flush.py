@@ -5,13 +5,7 @@ from pathlib import Path
 from ._server import Server
 
 
-def flush_before_seal(server: Server, folder: Path, path: Path) -> None:
-    """Queue a file or tree inside a folder. gridctl queues the files that it collects itself."""
+def flush(server: Server, folder: Path, path: Path, now: bool = False) -> None:
+    """Flush a file or tree inside a folder, by default before the next seal. gridctl flushes the files that it collects itself."""
     if server.supports("flush"):
-        server.ask("flush", into=str(folder), path=str(path))
-
-
-def flush_now(server: Server) -> None:
-    """Flush all queued files."""
-    if server.supports("flush"):
-        server.ask("flush", now=True)
+        server.ask("flush", into=str(folder), path=str(path), now=now)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from ._decode_objects import quote
 from ._files import OUTSIDE_FOLDER, Attachment
-from ._flush import flush_before_seal, flush_now
+from ._flush import flush
 from ._jobfolder import Changes
 from ._named import NamedMap
 from ._notice import Notify, warning
@@ -48,7 +48,7 @@ class Returned:
         path = project / self._kept / f"{self._count}-{name}.pickle"
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(pickled)
-        flush_before_seal(self._server, path.parent, path)
+        flush(self._server, project, path)
         return path
 
     def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
@@ -76,19 +76,16 @@ class Returned:
             (changes.files / name).chmod(0o755)
         refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted, find_input))}
         refused |= _rest_of_databases(names, refused)
-        self._withhold(changes.files, project, refused)
+        flush_now = named is not None  # A saved call never runs again, even if a power cut has lost its files.
+        self._withhold(changes.files, project, refused, flush_now)
         if not (names := names - refused.keys()):
-            if named and refused:
-                flush_now(self._server)
             return []
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, rewritten=rewritten,
-                                  provisional=rewritten is None)
+                                  provisional=rewritten is None, now=flush_now)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
-        self._withhold(changes.files, project, refused)
-        if named:  # A saved call never runs again, even if a power cut has lost its files.
-            flush_now(self._server)
+        self._withhold(changes.files, project, refused, flush_now)
         if text := answer.get("warning"):
             self._notify(warning(text, "if calls read, append to or skip existing files, add your versions to inputs=", topic="overwritten"))
         # gridctl skips a database that was only opened.
@@ -121,7 +118,7 @@ class Returned:
         """Report whether another unit has delivered a file since a call was submitted."""
         return self._delivered_at.get(_key_of(path), submitted) > submitted and path.is_file()
 
-    def _withhold(self, files: Path, project: Path, reasons: dict[str, str]) -> None:
+    def _withhold(self, files: Path, project: Path, reasons: dict[str, str], flush_now: bool) -> None:
         by_reason = defaultdict(list)
         for name, reason in sorted(reasons.items()):
             by_reason[reason].append(name)
@@ -131,7 +128,7 @@ class Returned:
             (files / name).chmod((files / name).stat().st_mode & 0o666)
             when_unlocked(functools.partial(shutil.move, files / name, kept))
         if reasons:
-            flush_before_seal(self._server, project / self._kept, project / self._kept / str(self._count))
+            flush(self._server, project, project / self._kept / str(self._count), flush_now)
         for reason, names in by_reason.items():
             self._notify(warning(f"calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}"))
 

@@ -22,7 +22,7 @@ from ._environment import Environment
 from ._errors import CallFailedError, GridError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
-from ._flush import flush_before_seal
+from ._flush import flush
 from ._jobfolder import Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
 from ._jobs import Job
 from ._named import NamedMap
@@ -436,7 +436,7 @@ class Scheduler:
             if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
                 saved = job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
                 for path in saved:  # Their new names may not be on disk yet.
-                    flush_before_seal(self._server, job.named.folder, path)
+                    flush(self._server, job.named.folder, path)
             unit.backlog.record(results.durations)
             job.record(results.durations)
             output, warnings = read_output(folder / "stderr"), event.get("warnings", ())

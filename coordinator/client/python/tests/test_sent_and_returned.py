@@ -115,18 +115,21 @@ class ReturnedFiles(CallTest):
         server = self.grid.files_server
         with mock.patch.object(server, "ask", wraps=server.ask) as ask, self.executor(progress=False) as grid:
             list(grid.map(function, [0], **options))
-        return [call.kwargs for call in ask.call_args_list if call.args == ("flush",)]
+        return [(*call.args, call.kwargs["now"], call.kwargs["path"]) for call in ask.call_args_list if "now" in call.kwargs]
 
     def test_only_a_named_map_flushes_returned_files_at_once(self):
         write = self.cell("def f(i): open('a.txt', 'w').close()")["f"]
-        self.assertEqual(self.flush_requests(write), [])
+        self.assertEqual(self.flush_requests(write), [("collect", False, mock.ANY)])
         os.remove("a.txt")
-        now, saved = self.flush_requests(write, name="m")
-        self.assertEqual((now, os.path.dirname(saved["path"])), ({"now": True}, str(self.project / ".idlegrid/m/results")))
+        requests = self.flush_requests(write, name="m")
+        self.assertEqual(requests, [("collect", True, mock.ANY), ("flush", False, mock.ANY)])
+        self.assertEqual(os.path.dirname(requests[1][2]), str(self.project / ".idlegrid/m/results"))
 
-    def test_withheld_files_are_flushed_before_the_seal(self):
-        kept, = self.flush_requests(self.cell("def f(i): open('a.exe', 'w').close()")["f"])
-        self.assertEqual(os.listdir(kept["path"]), ["a.exe"])
+    def test_withheld_files_are_flushed_like_returned_ones(self):
+        write = self.cell("def f(i): open('a.exe', 'w').close()")["f"]
+        for name in None, "m":
+            request, now, kept = self.flush_requests(write, name=name)[0]
+            self.assertEqual((request, now, os.listdir(kept)), ("flush", bool(name), ["a.exe"]))
 
     def test_a_database_and_its_log_are_withheld_together(self):
         write = self.cell("def f(files):\n    for name, text in files: open(name, 'w').write(text)")["f"]

@@ -164,14 +164,42 @@ func TestErrorOfTheSinkEndsTheCollection(t *testing.T) {
 	})
 }
 
+// largeThenSlow lets the first unit's pack be released, which happens only while the job runs.
+func largeThenSlow(u gridtest.Unit) gridtest.Result {
+	if u.Number == 1 {
+		return gridtest.Result{Takes: 5 * time.Minute}
+	}
+	return gridtest.Result{Outcome: record.Outcome{Files: []record.File{{Path: "large", Data: make([]byte, 32<<20)}}}}
+}
+
+func TestUnitThatAFailedFlushHasDamagedIsRepairedBeforeItsRelease(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(largeThenSlow)
+		j, err := job.Open(g.T.Context(), connect(g), g.Submit(2).ID.String(), job.Options{})
+		check(g, err)
+		var flushedSizes []int64
+		folder := &collect.Folder{Dir: g.T.TempDir(), Label: j.Label()}
+		folder.Flusher.Method.File = func(file *os.File) error {
+			info, err := file.Stat()
+			if err != nil || info.Name() != "large" {
+				return err
+			}
+			if flushedSizes = append(flushedSizes, info.Size()); len(flushedSizes) == 1 {
+				return errors.Join(errors.New("the disk has failed"), os.Truncate(file.Name(), 1))
+			}
+			return nil
+		}
+		_, err = collect.Run(g.T.Context(), j, folder, collect.Options{Until: collect.Finished, Release: true})
+		check(g, errors.Join(err, folder.Close()))
+		if !slices.Equal(flushedSizes, []int64{32 << 20, 32 << 20}) {
+			g.T.Errorf("flushed the file with the sizes %d", flushedSizes)
+		}
+	})
+}
+
 func TestTeeAroundAFolderStillReleasesPacks(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
-		g.Work(func(u gridtest.Unit) gridtest.Result {
-			if u.Number == 1 { // Packs are released only while the job runs.
-				return gridtest.Result{Takes: 5 * time.Minute}
-			}
-			return gridtest.Result{Outcome: record.Outcome{Files: []record.File{{Path: "large", Data: make([]byte, 32<<20)}}}}
-		})
+		g.Work(largeThenSlow)
 		j, err := job.Open(g.T.Context(), connect(g), g.Submit(2).ID.String(), job.Options{})
 		check(g, err)
 		var stored atomic.Int32

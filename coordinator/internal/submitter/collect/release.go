@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs/ledger"
@@ -27,6 +28,7 @@ func (c *collector) release(ctx context.Context, packs map[job.Pack]bool) error 
 		return err
 	}
 	if err := folder.open.Sync(); err != nil {
+		folder.verified = time.Time{} // The disk may have lost any unit, so the next round checks all of them.
 		return err
 	}
 	if len(c.released) == 0 {

@@ -29,7 +29,7 @@ func (d *delivery) sync(_ context.Context, folder *results.Folder) error {
 			return err
 		}
 	}
-	if o.Temporary || o.Concat || o.Follow {
+	if d.Stage = Exporting; o.Temporary || o.Concat || o.Follow {
 		for _, file := range d.hooks.OutputFiles {
 			if err := d.hooks.Flush.Output(file); err != nil {
 				return err

@@ -1,13 +1,17 @@
 // Package flush puts files on disk that were written earlier, by this process or by an interrupted one. Call it before the grid may
 // delete its copy of them.
 //
-// It skips a file that was moved, deleted or replaced by a link, because the user has then taken it over. It also skips a file system that
-// does not support flushing, because no job could ever be sealed there.
+// It skips a file that was moved or deleted, or whose path now has a link, because the user has then taken it over. It also skips a file
+// system that does not support flushing, because no job could ever be sealed there.
+//
+// A failed flush may have lost data, and a second one would not report that. Compare the files with their source before flushing them again.
 package flush
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"strings"
@@ -31,6 +35,9 @@ type Method struct {
 	Drive func(*os.File) error
 	// FileSystem flushes all files on the file system of a folder. It is nil if the system cannot do that.
 	FileSystem func(*os.File) error
+	// Evict drops a file from the system's cache after a failed flush, so that later reads show the disk's content. It is nil if the
+	// system does not keep the content that it has failed to write.
+	Evict func(*os.File) error
 }
 
 func (m Method) orNative() Method {
@@ -43,9 +50,21 @@ func (m Method) orNative() Method {
 // Files flushes some files below a root, and each folder that leads to them. The names have slashes, and that of a folder ends with one.
 func (m Method) Files(root *os.Root, names []string) error {
 	m = m.orNative()
+	err := m.flushFiles(root, names)
+	if err != nil && m.Evict != nil {
+		var evictErr error
+		for _, name := range names {
+			evictErr = cmp.Or(evictErr, m.evict(root, name))
+		}
+		err = errors.Join(err, evictErr)
+	}
+	return explain(err)
+}
+
+func (m Method) flushFiles(root *os.Root, names []string) error {
 	folders := foldersOf(names)
 	if m.FileSystem != nil && len(names) > fewFiles {
-		return explain(oncePerDevice(root, folders, m.FileSystem))
+		return oncePerDevice(root, folders, m.FileSystem)
 	}
 	var group errgroup.Group
 	for i := range min(concurrency, len(names)) {
@@ -65,7 +84,15 @@ func (m Method) Files(root *os.Root, names []string) error {
 	if err == nil && m.Drive != nil {
 		err = oncePerDevice(root, folders, m.Drive)
 	}
-	return explain(err)
+	return err
+}
+
+// evict skips a file that may not be read, because no comparison can accept its cached content.
+func (m Method) evict(root *os.Root, name string) error {
+	if err := apply(root, name, openIfRegular, m.Evict); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil
 }
 
 // FileSystemOf flushes the whole file system of a root, and reports whether this system can do that.
@@ -73,7 +100,16 @@ func (m Method) FileSystemOf(root *os.Root) (bool, error) {
 	if m = m.orNative(); m.FileSystem == nil {
 		return false, nil
 	}
-	return true, explain(apply(root, ".", openFolder, m.FileSystem))
+	err := apply(root, ".", openFolder, m.FileSystem)
+	if err != nil && m.Evict != nil {
+		var evictErr error
+		walkErr := fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+			evictErr = cmp.Or(evictErr, err, m.evict(root, name))
+			return nil
+		})
+		err = errors.Join(err, evictErr, walkErr)
+	}
+	return true, explain(err)
 }
 
 // Output flushes a redirected output. It does nothing for a terminal or a pipe.
@@ -133,7 +169,7 @@ func openIfRegular(root *os.Root, name string) (*os.File, error) {
 func apply(root *os.Root, name string, open func(*os.Root, string) (*os.File, error), flush func(*os.File) error) error {
 	file, err := open(root, name)
 	switch {
-	case isGone(err):
+	case isGone(err), err != nil && hasLink(root, name):
 		return nil
 	case err != nil:
 		return fmt.Errorf("in %s: %w", root.Name(), err)
@@ -141,6 +177,16 @@ func apply(root *os.Root, name string, open func(*os.Root, string) (*os.File, er
 		return nil
 	}
 	return errors.Join(ignoreUnsupported(flush(file)), file.Close())
+}
+
+// hasLink reports whether a file, or a folder that leads to it, is a link. Such a link may lead out of the root.
+func hasLink(root *os.Root, name string) bool {
+	for ; name != path.Dir(name); name = path.Dir(name) {
+		if _, err := root.Readlink(name); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func ignoreUnsupported(err error) error {

@@ -77,7 +77,7 @@ func TestFilesThatTheUserHasTakenOverAreSkipped(t *testing.T) {
 	if runtime.GOOS != "windows" {
 		must(t, root.Symlink(t.TempDir(), "link"))
 	}
-	must(t, r.Method().Files(root, []string{"a", "moved", "gone/b", "folder", "link"}))
+	must(t, r.Method().Files(root, []string{"a", "moved", "gone/b", "folder", "link", "link/c"}))
 	expectOnce(t, r, root, "a", ".")
 }
 
@@ -119,6 +119,9 @@ func TestExpensiveCallsAreMadeOnce(t *testing.T) {
 }
 
 func TestThisSystemFlushesReadOnlyFiles(t *testing.T) {
+	if runtime.GOOS == "windows" && os.Getenv("WINEPREFIX") != "" {
+		t.Skip("wine does not let an ordinary user clear the read-only attribute through a handle")
+	}
 	for _, n := range []int{2, 40} {
 		names := numbered(n)
 		root := rootWith(t, names...)
@@ -144,19 +147,56 @@ func TestOutputIsFlushedOnlyIfItIsAFile(t *testing.T) {
 	expectOnce(t, r, root, "out", "")
 }
 
-func TestQueueKeepsFilesUntilTheyAreFlushed(t *testing.T) {
-	root, r := rootWith(t, "a", "b"), &flushtest.Recorder{Fail: func(string) error { return errDisk }}
+// Otherwise a later delivery would find the right content in the cache, and flush nothing.
+func TestFailedFlushEvictsItsFiles(t *testing.T) {
+	fail := func(*os.File) error { return errDisk }
+	for _, n := range []int{2, 40} {
+		for _, whole := range []bool{false, true} {
+			names, evicted := numbered(n), &flushtest.Recorder{}
+			root, m := rootWith(t, names...), flush.Method{File: fail, FileSystem: fail, Evict: evicted.Flush}
+			if runtime.GOOS == "windows" { // It opens no folders.
+				m.FileSystem, whole = nil, false
+			}
+			var err error
+			if whole {
+				_, err = m.FileSystemOf(root)
+			} else {
+				err = m.Files(root, names)
+			}
+			if !errors.Is(err, errDisk) {
+				t.Errorf("%d files: %v", n, err)
+			}
+			expectOnce(t, evicted, root, strings.Join(names, " "), "")
+		}
+	}
+}
+
+func TestQueuedFilesAreFlushedOnce(t *testing.T) {
+	root, r := rootWith(t, "a", "b"), &flushtest.Recorder{}
 	q := &flush.Queue{Method: r.Method()}
+	first, second := q.Barrier(), q.Barrier()
 	q.Add(root, []string{"a"})
 	q.Add(root, []string{"a", "b"})
-	if err := q.Flush(); !errors.Is(err, errDisk) {
-		t.Errorf("got %v", err)
-	}
 	deleted, err := os.OpenRoot(t.TempDir())
 	must(t, err)
 	q.Add(deleted, []string{"c"})
 	must(t, errors.Join(deleted.Close(), os.Remove(deleted.Name())))
-	r.Fail = nil
-	must(t, errors.Join(q.Flush(), q.Flush()))
+	must(t, errors.Join(first(), second()))
 	expectOnce(t, r, root, "a b", ".")
+}
+
+func TestFailedFlushFailsOnlyTheEarlierBarriers(t *testing.T) {
+	root, r := rootWith(t, "a", "b"), &flushtest.Recorder{Fail: func(string) error { return errDisk }}
+	q := &flush.Queue{Method: r.Method()}
+	first, second := q.Barrier(), q.Barrier()
+	q.Add(root, []string{"a"})
+	firstErr := first()
+	r.Fail = nil
+	later := q.Barrier()
+	q.Add(root, []string{"b"})
+	if secondErr := second(); !errors.Is(firstErr, errDisk) || !errors.Is(secondErr, errDisk) {
+		t.Errorf("got %v and %v", firstErr, secondErr)
+	}
+	must(t, later())
+	expectOnce(t, r, root, "b", ".")
 }

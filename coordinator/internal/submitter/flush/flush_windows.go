@@ -38,8 +38,8 @@ func openFile(root *os.Root, name string, info fs.FileInfo) (file *os.File, err 
 		}
 		return err
 	})
-	if isRefusal(err) {
-		err = fmt.Errorf("%w; close the programs that use it", err)
+	if errors.Is(err, windows.ERROR_SHARING_VIOLATION) {
+		err = fmt.Errorf("close the programs that use %s: %w", name, err)
 	}
 	return file, err
 }

@@ -14,6 +14,9 @@ type Queue struct {
 
 	mu    sync.Mutex
 	names map[string]map[string]bool // by the path of their root
+
+	failures    int
+	lastFailure error
 }
 
 // Add queues the arguments of Method.Files. It does not keep the root open, because Windows could then not delete that folder.
@@ -31,19 +34,33 @@ func (q *Queue) Add(root *os.Root, names []string) {
 	}
 }
 
-// Flush returns when all files that were added before the call are on disk. After an error, the next call tries them again.
-func (q *Queue) Flush() error {
+// Barrier returns a function that returns when all files that were queued since now are on disk. It also fails if the flush of another
+// barrier has failed meanwhile, because that may have had some of these files. No file stays queued after a failure.
+func (q *Queue) Barrier() (flush func() error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for dir, names := range q.names {
-		if root, err := os.OpenRoot(dir); err == nil {
-			if err := errors.Join(q.Method.Files(root, slices.Sorted(maps.Keys(names))), root.Close()); err != nil {
-				return err
+	failures := q.failures
+	return func() error {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		for dir, names := range q.names {
+			if err := q.flush(dir, names); err != nil {
+				q.failures, q.lastFailure = q.failures+1, err
 			}
-		} else if !isGone(err) {
-			return explain(err)
 		}
-		delete(q.names, dir)
+		if clear(q.names); q.failures > failures {
+			return q.lastFailure
+		}
+		return nil
 	}
-	return nil
+}
+
+func (q *Queue) flush(dir string, names map[string]bool) error {
+	root, err := os.OpenRoot(dir)
+	if isGone(err) {
+		return nil
+	} else if err != nil {
+		return explain(err)
+	}
+	return errors.Join(q.Method.Files(root, slices.Sorted(maps.Keys(names))), root.Close())
 }

@@ -17,10 +17,7 @@ func (h *handle) collect(start header) (collectEvent, error) {
 	}
 	collected, err := results.CollectTree(h.Path, h.Into, scratch, results.CollectOptions{
 		Replace: h.Replace, Unsent: &results.UnsentOptions{Rewritten: h.Rewritten, BackupFolder: h.server.backupFolder, BackUpAll: h.Provisional},
-		Flush: func(target *os.Root, names []string) error {
-			h.server.unflushed.Add(target, names)
-			return nil
-		},
+		Flush: h.flushOrQueue,
 	})
 	unsent := h.server.noteBackup(h.Into, collected.Unsent, h.Rewritten)
 	e := collectEvent{start, make([]withheldFile, len(collected.Withheld)), warnings.OfUnsent(unsent, "").Text}

@@ -31,7 +31,7 @@ func (h *handle) answer() (any, error) {
 	case requestOffer:
 		return h.offer(start)
 	case requestFlush:
-		return start, h.flush()
+		return start, h.flushTree()
 	case requestDescribe:
 		var j sent.Job
 		err := readDescription(h.Path, &j)

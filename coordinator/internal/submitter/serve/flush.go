@@ -9,20 +9,17 @@ import (
 	"idlegrid/jobs"
 )
 
-// flush queues a file or tree that the client has written. With Now, it also flushes all that is queued.
-func (h *handle) flush() error {
-	if h.Path != "" {
-		if err := h.queueTree(); err != nil {
-			return fmt.Errorf("list the files to flush: %w", err)
-		}
+// flushOrQueue flushes files at once if the request asks for that, and otherwise before the next seal.
+func (h *handle) flushOrQueue(root *os.Root, names []string) error {
+	if h.Now {
+		return h.server.unflushed.Method.Files(root, names)
 	}
-	if !h.Now {
-		return nil
-	}
-	return h.server.unflushed.Flush()
+	h.server.unflushed.Add(root, names)
+	return nil
 }
 
-func (h *handle) queueTree() error {
+// flushTree handles a file or tree that the client has written.
+func (h *handle) flushTree() error {
 	top, err := filepath.Rel(h.Into, h.Path)
 	if err != nil || !filepath.IsLocal(top) {
 		return jobs.Errorf(jobs.Invalid, "%s is not inside %s", h.Path, h.Into)
@@ -39,6 +36,8 @@ func (h *handle) queueTree() error {
 		}
 		return err
 	})
-	h.server.unflushed.Add(root, names)
-	return err
+	if err != nil {
+		return fmt.Errorf("list the files to flush: %w", err)
+	}
+	return h.flushOrQueue(root, names)
 }

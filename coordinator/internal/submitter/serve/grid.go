@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -100,17 +101,17 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 	return result.State, nil
 }
 
-func (j *gridJob) ack(ctx context.Context, beforeSeal func() error) error {
+func (j *gridJob) ack(ctx context.Context, flush func() error) error {
 	if j.job.Status(ctx); j.job.Ended() != "" { // Status learns whether another handle has ended it.
 		return nil
 	}
 	complete := true
 	err := j.job.EachUnit(ctx, func(_ uint64, u job.Unit) { complete = complete && u.Status == ledger.Accepted })
 	if err == nil && !complete {
-		return j.cancel(ctx)
+		return errors.Join(flush(), j.cancel(ctx))
 	}
 	if err == nil {
-		err = beforeSeal()
+		err = flush()
 	}
 	if err == nil {
 		_, err = deliver.Seal(ctx, j.job, true, nil)

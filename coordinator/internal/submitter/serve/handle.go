@@ -23,8 +23,8 @@ type servedJob interface {
 	describe() (label results.Job, state string)
 	// follow writes the results into the folder and reports them to h. It returns the final state.
 	follow(ctx context.Context, folder *results.Folder, h *handle) (state string, err error)
-	// ack seals a complete job, unless beforeSeal fails. It cancels any other live job.
-	ack(ctx context.Context, beforeSeal func() error) error
+	// ack seals a complete job, unless the flush of its delivered files fails. It cancels any other live job.
+	ack(ctx context.Context, flush func() error) error
 	cancel(context.Context) error
 }
 
@@ -85,6 +85,7 @@ func (h *handle) run(ctx context.Context) (err error) {
 	if err != nil {
 		return h.unlessInterrupted(ctx, err)
 	}
+	flushDelivered := h.server.unflushed.Barrier()
 	label, state := j.describe()
 	h.server.out.send(submittedEvent{header{"submitted", h.ID}, label.ID.String(), label.Name, label.Units, state})
 	dir, err := os.MkdirTemp(h.server.temp, "results-")
@@ -100,7 +101,7 @@ func (h *handle) run(ctx context.Context) (err error) {
 	h.server.mu.Unlock()
 	switch h.closing {
 	case requestAck:
-		err = errors.Join(err, j.ack(ctx, h.server.unflushed.Flush))
+		err = errors.Join(err, j.ack(ctx, flushDelivered))
 	case requestCancel:
 		err = errors.Join(err, j.cancel(ctx))
 	}

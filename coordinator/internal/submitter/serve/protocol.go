@@ -116,14 +116,10 @@ func parseRequest(line []byte) (r request, err error) {
 	missing := ""
 	switch r.Request {
 	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders,
-		requestOffer:
+		requestOffer, requestFlush:
 		if r.Path == "" {
 			missing = "path"
-		} else if r.Request == requestCollect && r.Into == "" {
-			missing = "into"
-		}
-	case requestFlush:
-		if r.Path != "" && r.Into == "" {
+		} else if (r.Request == requestCollect || r.Request == requestFlush) && r.Into == "" {
 			missing = "into"
 		}
 	case requestAttach:
@@ -133,8 +129,8 @@ func parseRequest(line []byte) (r request, err error) {
 	case requestAck, requestCancel, requestDetach:
 	default:
 		return r, jobs.Errorf(jobs.Invalid,
-			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review, folders or offer",
-			r.Request)
+			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review, folders, "+
+				"offer or flush", r.Request)
 	}
 	if r.ID == "" {
 		missing = "id"
