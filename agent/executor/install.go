@@ -154,13 +154,13 @@ func (d *nativeDriver) runInstaller(ctx context.Context, c *process, packages []
 	installer, scripts := ownUnit(markerInstall, args, installTimeout), &scriptTimer{child: c, timeout: d.scriptTimeout}
 	installer.Output = scripts.receive
 	r, err := d.run(ctx, c, installer)
-	if scripts.stop(); scripts.expired {
-		r.Failure.Text = fmt.Sprintf("%s: timed out after %v", scripts.action, scripts.timeout)
-	}
+	scripts.stop()
 	c.units = 0 // its CPU time is overhead
 	switch {
 	case errors.Is(err, ErrScratchFull):
 		return 0, errDiskFull // the installer is not one of the job's units
+	case err == nil && r.Failure.Failed() && scripts.expired:
+		return 0, scripts.timeoutError(r)
 	case err == nil && r.Failure.Failed():
 		return 0, installError(r)
 	}
@@ -202,6 +202,20 @@ func (t *scriptTimer) stop() {
 	}
 }
 
+// timeoutError is installError for an installer that the timer has ended.
+func (t *scriptTimer) timeoutError(r Result) error {
+	r.Failure.Text = fmt.Sprintf("%s: timed out after %v", t.action, t.timeout)
+	if t.action == conda.ShellCheck {
+		return noScriptsError(": " + r.Failure.Text)
+	}
+	return installError(r)
+}
+
+// noScriptsError returns ErrNoScripts with the rest of its sentence.
+func noScriptsError(rest string) error {
+	return jobs.WithHint(fmt.Errorf("%w%s", ErrNoScripts, rest), "run the job on another platform, or leave out the package that has a script")
+}
+
 // installError returns an *UnusableError for a failure that may be the fault of the packages, and a plain error for one that is
 // clearly this machine's.
 func installError(r Result) error {
@@ -216,8 +230,7 @@ func installError(r Result) error {
 	case r.Outcome.ExitCode == exitNoSpace:
 		return jobs.Errorf(jobs.Exhausted, "%s", text)
 	case r.Outcome.ExitCode == exitNoScripts:
-		err := fmt.Errorf("cannot install the packages: %w%s", ErrNoScripts, child.Text(strings.TrimPrefix(why, ErrNoScripts.Error())))
-		return jobs.WithHint(err, "run the job on another platform, or leave out the package that has this script")
+		return noScriptsError(child.Text(strings.TrimPrefix(why, ErrNoScripts.Error())))
 	case r.Killed && r.Outcome.ExitCode != sandbox.ExitCannotStart:
 		return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: text}, Killed: true}
 	case r.Outcome.ExitCode == exitMachineFault, r.Outcome.ExitCode == sandbox.ExitCannotStart, r.Failure.Kind == jobs.FailureCrash:

@@ -47,11 +47,11 @@ func TestHangingInstallationDoesNotBlockOthers(t *testing.T) {
 
 func TestHangingInstallScriptTimesOut(t *testing.T) {
 	for file, want := range map[string]string{
-		"bin/.tool-post-link.sh":       "run the post-link script of tool-1-0.conda: timed out after 200ms",
-		"etc/conda/activate.d/tool.sh": "activate the environment: timed out after 200ms",
+		"bin/.tool-post-link.sh":       "run the post-link script of tool-1-0.conda: timed out after 3s",
+		"etc/conda/activate.d/tool.sh": "activate the environment: timed out after 3s",
 	} {
 		p, _ := newNativePool(t)
-		p.SetScriptTimeout(200 * time.Millisecond)
+		p.SetScriptTimeout(3 * time.Second) // The check of the shell must end in time.
 		err := p.Prepare(t.Context(), programWithPackage(t, map[string]string{file: "sleep 60"}))
 		if _, unusable := errors.AsType[*executor.UnusableError](err); !unusable || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v", file, err)

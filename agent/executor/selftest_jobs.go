@@ -105,7 +105,9 @@ func (d *nativeDriver) tryJob(ctx context.Context, dir string) map[string]error 
 }
 
 func (d *nativeDriver) tryScripts(ctx context.Context, prefix string) error {
-	if err := d.installTestPackage(ctx, prefix, selftest.WriteScriptPackage); err != nil {
+	if err := d.installTestPackage(ctx, prefix, selftest.WriteScriptPackage); errors.Is(err, context.DeadlineExceeded) {
+		return errors.New("a test script did not finish in time")
+	} else if err != nil {
 		return err
 	}
 	return selftest.CheckScripts(prefix)

@@ -72,5 +72,9 @@ func sandboxFinding(c executor.SandboxCheck, noexec string) *Finding {
 	case c.Required:
 		return reported(name.finding(Fault, declined+c.Err.Error(), jobs.HintOf(c.Err)), gridv1.ProblemKind_PROBLEM_KIND_PACKAGES, c.Name)
 	}
-	return reported(name.finding(Warning, "some programs may fail: "+c.Err.Error(), jobs.HintOf(c.Err)), gridv1.ProblemKind_PROBLEM_KIND_SANDBOX_FEATURE, c.Name)
+	consequence := "some programs may fail: "
+	if errors.Is(c.Err, executor.ErrNoScripts) {
+		consequence = "only jobs whose packages have scripts are declined: "
+	}
+	return reported(name.finding(Warning, consequence+c.Err.Error(), jobs.HintOf(c.Err)), gridv1.ProblemKind_PROBLEM_KIND_SANDBOX_FEATURE, c.Name)
 }

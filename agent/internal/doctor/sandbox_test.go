@@ -17,6 +17,7 @@ func TestSandboxFindings(t *testing.T) {
 		{Name: "install", Required: true},
 		{Name: "activation", Required: true, Err: denied},
 		{Name: "child process", Required: true, Skipped: true},
+		{Name: "scripts", Err: executor.ErrNoScripts},
 		{Name: "null device", Err: denied},
 	}, "") {
 		got = append(got, strings.Join([]string{f.GetCheck(), f.GetResult(), f.GetDetail(), f.GetRemedy()}, "|"))
@@ -25,6 +26,7 @@ func TestSandboxFindings(t *testing.T) {
 		"sandbox: install|ok|works|",
 		"sandbox: activation|fault|jobs with packages are declined: denied|allow it",
 		"sandbox: child process|skipped|another sandbox check failed first|",
+		"sandbox: scripts|warning|only jobs whose packages have scripts are declined: this machine's sandbox cannot run scripts|",
 		"sandbox: null device|warning|some programs may fail: denied|allow it",
 	}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

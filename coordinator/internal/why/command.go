@@ -14,7 +14,7 @@ import (
 // CommandMissing reports whether every machine that could run the job has declined it for lack of its command or interpreter.
 func (e Explanation) CommandMissing() bool {
 	declined := agentsWith(e.Reasons, "command")
-	unsuited := agentsWith(e.Reasons, "version", "group", "platform", "native_off", "sandbox", "policy", "memory", "cores")
+	unsuited := agentsWith(e.Reasons, "version", "group", "platform", "native_off", "sandbox", "scripts", "policy", "memory", "cores")
 	return declined > 0 && declined+unsuited == agentsIn(e.Reasons) && e.Offline.WithWake+e.Offline.WithoutWake == 0
 }
 

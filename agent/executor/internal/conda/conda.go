@@ -8,9 +8,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"idlegrid/jobs"
 )
@@ -80,6 +82,10 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 	if err := in.adaptPython(); err != nil {
 		return err
 	}
+	files := slices.Collect(maps.Keys(in.files))
+	if err := in.requireFiles(files); err != nil {
+		return err
+	}
 	for _, m := range archives {
 		if err := in.runPostLink(ctx, m); err != nil {
 			return err
@@ -88,7 +94,11 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 	if err := in.installWheels(ctx, wheels); err != nil {
 		return err
 	}
+	files = slices.DeleteFunc(files, in.hasVanished) // Scripts and pip may delete files.
 	if err := in.compilePython(ctx); err != nil {
+		return err
+	}
+	if err := in.requireFiles(files); err != nil {
 		return err
 	}
 	return in.saveActivation(ctx)

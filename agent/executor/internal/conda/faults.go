@@ -19,6 +19,12 @@ import (
 // ErrNoScripts reports that a package has a script, and that this machine cannot run scripts. Other packages may still install.
 var ErrNoScripts = errors.New("this machine's sandbox cannot run scripts")
 
+// A command that lacks memory or a working disk prints one of these texts, or ends with one of these statuses on Windows.
+const (
+	printedIOError, printedNoMemory       = "Input/output error", "Cannot allocate memory"
+	statusNoMemory, statusCommitmentLimit = 0xc0000017, 0xc000012d
+)
+
 // errNotInPackages marks a missing file that the packages should have contained.
 var errNotInPackages = errors.New("the packages lack a file")
 
@@ -77,7 +83,7 @@ func IsMachineFault(err error) bool {
 	if command, ok := errors.AsType[*commandError](err); ok {
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			return exit.ExitCode() == exitNotFound || host.IsBlockedStatus(uint32(exit.ExitCode())) || command.printed(
-				"Input/output error", "Cannot allocate memory",
+				printedIOError, printedNoMemory,
 				"Application Control policy has blocked", "Device Guard policy", "blocked by group policy")
 		}
 	}
@@ -89,8 +95,15 @@ func IsMachineFault(err error) bool {
 
 // isTemporary reports whether a command that failed may succeed a little later.
 func isTemporary(err error) bool {
-	exit, exited := errors.AsType[*exec.ExitError](err)
-	return exited && !exit.Exited() || errors.Is(err, context.Canceled) || IsOutOfSpace(err) || hasMachineErrno(err)
+	if command, ok := errors.AsType[*commandError](err); ok && command.printed(printedIOError, printedNoMemory) {
+		return true
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		if status := uint32(exit.ExitCode()); !exit.Exited() || status == statusNoMemory || status == statusCommitmentLimit {
+			return true
+		}
+	}
+	return errors.Is(err, context.Canceled) || IsOutOfSpace(err) || hasMachineErrno(err)
 }
 
 func hasMachineErrno(err error) bool {

@@ -14,6 +14,9 @@ import (
 // maxOutput is how much of a failed command's output appears in the error.
 const maxOutput = 2 << 10
 
+// ShellCheck is the action that Options.OnScript receives for the installer's own test script.
+const ShellCheck = "run a test script"
+
 // checkVariable is set by the test script of requireShell.
 const checkVariable = "IDLEGRID_SHELL=works"
 
@@ -41,7 +44,7 @@ func (in *installer) requireShell(ctx context.Context, neededBy string) error {
 	if err := in.writeScript(folder+"/check"+scriptExtension, setCommand+" "+checkVariable); err != nil {
 		return err
 	}
-	variables, err := in.runActivationScripts(ctx, "run a test script", folder, nil)
+	variables, err := in.runActivationScripts(ctx, ShellCheck, folder, nil)
 	if err == nil && !slices.Contains(variables, checkVariable) {
 		err = errors.New("a test script had no effect")
 	}

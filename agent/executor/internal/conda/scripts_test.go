@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -55,15 +56,18 @@ func TestShellIsUsedOnlyForUnknownScripts(t *testing.T) {
 func TestMachineThatCannotRunScripts(t *testing.T) {
 	for _, script := range []string{"bin/.a-post-link.sh", activationFolder + "/a.sh"} {
 		for name, c := range map[string]struct {
-			err       error
+			options   Options
 			noScripts bool
 		}{
-			"shell is denied":         {os.ErrPermission, true},
-			"script is refused":       {errors.New("exit status 1"), true},
-			"script silently skipped": {nil, true},
-			"out of memory":           {syscall.ENOMEM, false},
+			"shell is denied":         {failWith(os.ErrPermission), true},
+			"script is refused":       {failWith(errors.New("exit status 1")), true},
+			"script silently skipped": {failWith(nil), true},
+			"out of memory":           {failWith(syscall.ENOMEM), false},
+			"shell is out of memory": {Options{Run: func(context.Context, []string, []string) ([]byte, error) {
+				return exec.CommandContext(t.Context(), "sh", "-c", "echo fork: Cannot allocate memory; exit 1").Output()
+			}}, false},
 		} {
-			err := Install(t.Context(), t.TempDir(), []Package{build(t, plain, script, "true")}, failWith(c.err))
+			err := Install(t.Context(), t.TempDir(), []Package{build(t, plain, script, "true")}, c.options)
 			if !IsMachineFault(err) || errors.Is(err, ErrNoScripts) != c.noScripts || c.noScripts && !strings.Contains(err.Error(), script) {
 				t.Errorf("%s, %s: got %v", script, name, err)
 			}

@@ -45,7 +45,7 @@ func uniqueName(dir string) string {
 }
 
 // profileName returns the name of a sandbox's AppContainer, which becomes part of TEMP. Windows refuses to create a second profile
-// with the same name, so two sandboxes never share one.
+// with the same name, so two sandboxes of an account never share one.
 func profileName(dir string) string {
 	if name := filepath.Base(dir); len(name) == stageNameLength {
 		return "idlegrid." + name

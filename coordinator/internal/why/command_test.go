@@ -1,0 +1,12 @@
+package why
+
+import "testing"
+
+func TestCommandIsMissingOnlyIfNoOtherPCCouldRunTheJob(t *testing.T) {
+	for other, want := range map[string]bool{"sandbox": true, "scripts": true, "installing": false, "fault": false} {
+		e := Explanation{Reasons: []Reason{{Code: "command", Agents: 1}, {Code: other, Agents: 1}}}
+		if got := e.CommandMissing(); got != want {
+			t.Errorf("with another PC that says %s: got %t", other, got)
+		}
+	}
+}
