@@ -144,7 +144,8 @@ func (w *winePC) resumeOnLinux() {
 	w.must("gridagent", "pause", "--state", linux.state)
 	w.awaitSeen(2, linux, w.service, w.coordinator)
 	job := w.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
-	w.put(job, longTour)
+	// The Linux agent has only just joined, and the unit must still run when that agent hears of a checkpoint.
+	w.put(job, strings.Replace(longTour, `"30000"`, `"200000"`, 1))
 	id, author, s := w.submit(job), w.idOf(w.service), newScribe(w.grid)
 	w.until("the Linux agent knows of a checkpoint", func() bool {
 		_, known := s.saved(id)

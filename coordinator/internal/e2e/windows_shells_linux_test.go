@@ -99,7 +99,7 @@ func (w wineLaptop) submitFromWindowsVenv() {
 	w.put(w.path("project", "mean.py"), "import sys, draft, pandas, rates\nprint(pandas.read_csv(sys.argv[1]).delay.mean().round(rates.DIGITS))\n")
 	w.copyFolder(filepath.Join(examples, "delays", "data"), w.path("project", "data"))
 	w.inCmd("call .venv\\Scripts\\activate.bat\n"+w.findInManual("deploy/docs/guide/first-job.md", "```powershell\n(gridctl parallel .*)"),
-		"pandas==", "your copy of office-rates", "sending 15 files")
+		`software from T:\project\.venv`, ", pandas ", "your copy of office-rates", "sending 15 files")
 	if table := w.takeTable(); !strings.Contains(table, "0,data/ATL.csv,accepted,,7.8") {
 		w.t.Errorf("the table from a Windows venv:\n%s", table)
 	}
