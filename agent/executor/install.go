@@ -119,7 +119,7 @@ func activate(setup *gridv1.ExecutorSandbox, dir string) error {
 	}
 	setup.Environment = dir
 	for _, v := range variables {
-		setup.Variables = sandbox.SetVariable(setup.GetVariables(), v)
+		setup.Variables = host.SetVariable(setup.GetVariables(), v)
 	}
 	return nil
 }

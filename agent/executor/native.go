@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/envcache"
+	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
@@ -102,7 +103,7 @@ func (d *nativeDriver) startWith(ctx context.Context, prog *Program, frozen func
 	cores := d.pool.cores(prog)
 	variables := sandbox.Variables(cores, prog.Memory)
 	if prog.MemoryCeiling > prog.Memory {
-		variables = sandbox.SetVariable(variables, sandbox.GrowingJavaVariable(cores, prog.MemoryCeiling))
+		variables = host.SetVariable(variables, sandbox.GrowingJavaVariable(cores, prog.MemoryCeiling))
 	}
 	setup := &gridv1.ExecutorSandbox{Variables: variables, Command: prog.Command, RestartFiles: prog.RestartFiles}
 	environment, err := d.addEnvironment(ctx, prog, setup, acquire)

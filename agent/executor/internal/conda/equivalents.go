@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"slices"
 	"strings"
+
+	"idlegrid/agent/executor/internal/host"
 )
 
 // equivalents has Go functions for the activation scripts that Python, numpy, pandas and SciPy bring along on win-64, so that
@@ -48,15 +49,8 @@ func activateLibxml2(v variableList) variableList {
 // variableList holds NAME=value pairs with distinct names.
 type variableList []string
 
-func (v variableList) index(name string) int {
-	return slices.IndexFunc(v, func(variable string) bool {
-		other, _, _ := strings.Cut(variable, "=")
-		return other == name || onWindows && strings.EqualFold(other, name)
-	})
-}
-
 func (v variableList) get(name string) (value string) {
-	if i := v.index(name); i >= 0 {
+	if i := host.IndexVariable(v, name+"="); i >= 0 {
 		_, value, _ = strings.Cut(v[i], "=")
 	}
 	return value
@@ -65,12 +59,7 @@ func (v variableList) get(name string) (value string) {
 // with adds or replaces variables. Like append, it may change v.
 func (v variableList) with(variables ...string) variableList {
 	for _, variable := range variables {
-		name, _, _ := strings.Cut(variable, "=")
-		if i := v.index(name); i >= 0 {
-			v[i] = variable
-		} else {
-			v = append(v, variable)
-		}
+		v = host.SetVariable(v, variable)
 	}
 	return v
 }

@@ -29,13 +29,3 @@ func TestEquivalents(t *testing.T) {
 		}
 	}
 }
-
-func TestNamesIgnoreCaseOnlyOnWindows(t *testing.T) {
-	want := variableList{"PATH=a", "Path=b"}
-	if onWindows {
-		want = want[1:]
-	}
-	if got := (variableList{"PATH=a"}).with("Path=b"); !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
-}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"idlegrid/agent/executor/internal/host"
 )
 
 // findCommand returns the path of a command in a fresh working directory, or "" if there is none. A bare name is looked up
@@ -17,7 +19,7 @@ func findCommand(name string, env []string) string {
 	dirs := []string{WorkDir}
 	if filepath.IsAbs(name) {
 		dirs = []string{"/"}
-	} else if i := indexVariable(env, "PATH="); i >= 0 && !strings.Contains(name, "/") {
+	} else if i := host.IndexVariable(env, "PATH="); i >= 0 && !strings.Contains(name, "/") {
 		dirs = append(dirs, filepath.SplitList(env[i][len("PATH="):])...)
 	}
 	for _, dir := range dirs {

@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"idlegrid/agent/executor/internal/host"
 )
 
 // findCommand returns the words that start a command, or nil if there is none. A bare name is looked up among the inputs
@@ -43,7 +45,7 @@ func (s *server) findFile(name, suffix string, env []string) string {
 		return filepath.Join(string(s.workspace.work), name)
 	}
 	dirs := []string{""}
-	if i := indexVariable(env, "PATH="); i >= 0 && name == filepath.Base(name) {
+	if i := host.IndexVariable(env, "PATH="); i >= 0 && name == filepath.Base(name) {
 		dirs = filepath.SplitList(env[i][len("PATH="):])
 	}
 	for _, dir := range dirs {

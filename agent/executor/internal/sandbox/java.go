@@ -3,6 +3,8 @@ package sandbox
 import (
 	"bytes"
 	"fmt"
+
+	"idlegrid/agent/executor/internal/host"
 )
 
 // javaVariable holds options that every Java virtual machine reads before those of its command line.
@@ -37,7 +39,7 @@ func withoutJavaNotice(stderr []byte, defaults []string) []byte {
 	if !bytes.Contains(stderr, []byte(prefix)) {
 		return stderr
 	}
-	if i := indexVariable(defaults, javaVariable+"="); i >= 0 {
+	if i := host.IndexVariable(defaults, javaVariable+"="); i >= 0 {
 		notice := prefix + defaults[i][len(javaVariable+"="):]
 		for _, lineEnd := range []string{"\n", "\r\n"} {
 			stderr = bytes.ReplaceAll(stderr, []byte(notice+lineEnd), nil)

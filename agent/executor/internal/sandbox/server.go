@@ -109,7 +109,7 @@ func (s *server) serveRequest() error {
 func (s *server) environment(overrides []*gridv1.EnvVar) []string {
 	env := slices.Clone(s.load.GetSandbox().GetVariables())
 	for _, v := range overrides {
-		env = SetVariable(env, v.GetName()+"="+v.GetValue())
+		env = host.SetVariable(env, v.GetName()+"="+v.GetValue())
 	}
 	return env
 }

@@ -49,7 +49,7 @@ func (s *server) openSandbox() (err error) {
 		variables = append(variables, "CONDA_PREFIX="+prefix)
 	}
 	for _, v := range variables {
-		setup.Variables = SetVariable(setup.GetVariables(), v)
+		setup.Variables = host.SetVariable(setup.GetVariables(), v)
 	}
 	s.requests = make(chan *gridv1.ExecutorRequest)
 	go s.receiveRequests()

@@ -1,11 +1,6 @@
 package sandbox
 
-import (
-	"runtime"
-	"slices"
-	"strconv"
-	"strings"
-)
+import "strconv"
 
 // threadVariables tell common libraries how many threads to start. Without them they start one for each core of the machine.
 var threadVariables = []string{
@@ -26,21 +21,4 @@ func Variables(cores int, memory uint64) []string {
 		env = append(env, name+"="+strconv.Itoa(cores))
 	}
 	return env
-}
-
-// SetVariable adds an entry NAME=value to env, or replaces the entry with that name.
-func SetVariable(env []string, entry string) []string {
-	name, _, _ := strings.Cut(entry, "=")
-	if i := indexVariable(env, name+"="); i >= 0 {
-		env[i] = entry
-		return env
-	}
-	return append(env, entry)
-}
-
-func indexVariable(env []string, prefix string) int {
-	return slices.IndexFunc(env, func(entry string) bool {
-		start := entry[:min(len(entry), len(prefix))]
-		return start == prefix || runtime.GOOS == "windows" && strings.EqualFold(start, prefix)
-	})
 }

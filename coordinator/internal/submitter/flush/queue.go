@@ -34,8 +34,8 @@ func (q *Queue) Add(root *os.Root, names []string) {
 	}
 }
 
-// Barrier returns a function that returns when all files that were queued since now are on disk. It also fails if the flush of another
-// barrier has failed meanwhile, because that may have had some of these files. No file stays queued after a failure.
+// Barrier returns a function that flushes and empties the queue. That function fails if any flush of the queue has failed since the call
+// of Barrier, because the failed flush may have included the caller's files.
 func (q *Queue) Barrier() (flush func() error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
