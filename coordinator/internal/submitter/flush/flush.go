@@ -35,6 +35,8 @@ type Method struct {
 	Drive func(*os.File) error
 	// FileSystem flushes all files on the file system of a folder. It is nil if the system cannot do that.
 	FileSystem func(*os.File) error
+	// Check returns the error of a file's earlier writes. FileSystem reports such an error only once, perhaps to another program.
+	Check func(*os.File) error
 	// Evict drops a file from the system's cache after a failed flush, so that later reads show the disk's content. It is nil if the
 	// system does not keep the content that it has failed to write.
 	Evict func(*os.File) error
@@ -50,21 +52,16 @@ func (m Method) orNative() Method {
 // Files flushes some files below a root, and each folder that leads to them. The names have slashes, and that of a folder ends with one.
 func (m Method) Files(root *os.Root, names []string) error {
 	m = m.orNative()
-	err := m.flushFiles(root, names)
-	if err != nil && m.Evict != nil {
-		var evictErr error
-		for _, name := range names {
-			evictErr = cmp.Or(evictErr, m.evict(root, name))
-		}
-		err = errors.Join(err, evictErr)
+	if err := m.flushFiles(root, names); err != nil {
+		return explain(errors.Join(err, eachReadable(root, names, m.Evict)))
 	}
-	return explain(err)
+	return nil
 }
 
 func (m Method) flushFiles(root *os.Root, names []string) error {
 	folders := foldersOf(names)
 	if m.FileSystem != nil && len(names) > fewFiles {
-		return oncePerDevice(root, folders, m.FileSystem)
+		return cmp.Or(oncePerDevice(root, folders, m.FileSystem), eachReadable(root, names, m.Check))
 	}
 	var group errgroup.Group
 	for i := range min(concurrency, len(names)) {
@@ -87,29 +84,18 @@ func (m Method) flushFiles(root *os.Root, names []string) error {
 	return err
 }
 
-// evict skips a file that may not be read, because no comparison can accept its cached content.
-func (m Method) evict(root *os.Root, name string) error {
-	if err := apply(root, name, openIfRegular, m.Evict); !errors.Is(err, fs.ErrPermission) {
-		return err
+// eachReadable calls a function for all files, even after an error, and returns the first error. It skips the files that may not be read,
+// because no comparison can accept their cached content.
+func eachReadable(root *os.Root, names []string, call func(*os.File) error) (first error) {
+	if call == nil {
+		return nil
 	}
-	return nil
-}
-
-// FileSystemOf flushes the whole file system of a root, and reports whether this system can do that.
-func (m Method) FileSystemOf(root *os.Root) (bool, error) {
-	if m = m.orNative(); m.FileSystem == nil {
-		return false, nil
+	for _, name := range names {
+		if err := apply(root, name, openIfRegular, call); !errors.Is(err, fs.ErrPermission) {
+			first = cmp.Or(first, err)
+		}
 	}
-	err := apply(root, ".", openFolder, m.FileSystem)
-	if err != nil && m.Evict != nil {
-		var evictErr error
-		walkErr := fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-			evictErr = cmp.Or(evictErr, err, m.evict(root, name))
-			return nil
-		})
-		err = errors.Join(err, evictErr, walkErr)
-	}
-	return true, explain(err)
+	return first
 }
 
 // Output flushes a redirected output. It does nothing for a terminal or a pipe.

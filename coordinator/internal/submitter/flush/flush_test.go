@@ -149,25 +149,22 @@ func TestOutputIsFlushedOnlyIfItIsAFile(t *testing.T) {
 
 // Otherwise a later delivery would find the right content in the cache, and flush nothing.
 func TestFailedFlushEvictsItsFiles(t *testing.T) {
-	fail := func(*os.File) error { return errDisk }
-	for _, n := range []int{2, 40} {
-		for _, whole := range []bool{false, true} {
-			names, evicted := numbered(n), &flushtest.Recorder{}
-			root, m := rootWith(t, names...), flush.Method{File: fail, FileSystem: fail, Evict: evicted.Flush}
-			if runtime.GOOS == "windows" { // It opens no folders.
-				m.FileSystem, whole = nil, false
-			}
-			var err error
-			if whole {
-				_, err = m.FileSystemOf(root)
-			} else {
-				err = m.Files(root, names)
-			}
-			if !errors.Is(err, errDisk) {
-				t.Errorf("%d files: %v", n, err)
-			}
-			expectOnce(t, evicted, root, strings.Join(names, " "), "")
+	fail, succeed := func(*os.File) error { return errDisk }, func(*os.File) error { return nil }
+	for name, m := range map[string]flush.Method{
+		"one by one":                    {File: fail},
+		"the file system":               {File: succeed, FileSystem: fail, Check: succeed},
+		"another program got the error": {File: succeed, FileSystem: succeed, Check: fail},
+	} {
+		if runtime.GOOS == "windows" && m.FileSystem != nil {
+			continue // It opens no folders.
 		}
+		names, evicted := numbered(40), &flushtest.Recorder{}
+		root := rootWith(t, names...)
+		m.Evict = evicted.Flush
+		if err := m.Files(root, names); !errors.Is(err, errDisk) {
+			t.Errorf("%s: %v", name, err)
+		}
+		expectOnce(t, evicted, root, strings.Join(names, " "), "")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"idlegrid/jobs"
@@ -124,7 +125,9 @@ func (c *collection) deliverAll() error {
 	for versions := range c.files.byKey() {
 		file := &versions[0]
 		reason, replaceable, err := c.deliver(file, versions[1:])
-		if err != nil {
+		if errors.Is(err, syscall.EIO) {
+			return fmt.Errorf("%.200q: %w; if the disk has damaged this file, delete it", file.path, err)
+		} else if err != nil {
 			return fmt.Errorf("%.200q: %w", file.path, err)
 		}
 		if (reason == "" || replaceable) && !file.isTrace && len(versions) > 1 && file.size > 0 {

@@ -33,9 +33,6 @@ func (f *Folder) SetFlusher(fl *Flusher) { f.flusher = fl }
 // Sync returns when everything in the folder is on disk.
 func (f *Folder) Sync() error {
 	fl := f.flusher
-	if done, err := fl.Method.FileSystemOf(f.root); done { // A call for each of a million files takes hours.
-		return err
-	}
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
 	if fl.flushed == nil {
