@@ -192,7 +192,7 @@ func TestPlaceCheckpointDoesNotWait(t *testing.T) {
 						p.throttle.Set(32<<10, 1<<40)
 					}
 				}
-				parts, began := (&checkpointer{self, client}).saves(t, strings.Repeat("base", 128<<10), "changes"), time.Now()
+				parts, began := (&checkpointer{self, client}).saves(t, string(randomBytes(0, 512<<10)), "changes"), time.Now()
 				receipts, err := client.PlaceCheckpoint(t.Context(), blobs.Parts{Unit: unit, Blobs: parts}, ranked)
 				if len(receipts) != 2*test.holders || (err == nil) != (test.holders > 0) || time.Since(began) > test.within {
 					t.Errorf("%d receipts after %s: %v", len(receipts), time.Since(began), err)

@@ -50,6 +50,7 @@ type Client struct {
 	downloads sync.Map           // from the digest of a running Fetch to its *meter
 	tracked   sync.Map           // the arrivalKey of each running Fetch that other agents may wait for
 	tracker   tracker
+	links     links
 
 	background background
 }
@@ -161,7 +162,7 @@ func (c *Client) Pass(ctx context.Context, claim Claim, b jobs.Blob, from []peer
 	var receipt record.Envelope
 	err = c.read(ctx, wanted{job: claim.Job, blob: b, take: func(r io.Reader) (err error) {
 		sent := sha256.New()
-		receipt, err = send(ctx, Peer{conn, to.ID}, h, io.TeeReader(r, sent), c.Throttle)
+		receipt, err = c.send(ctx, Peer{conn, to.ID}, h, io.TeeReader(r, sent))
 		if jobs.KindOf(err) == jobs.Corrupt && jobs.Digest(sent.Sum(nil)) == b.Digest { // no strike for who gave them
 			err = jobs.Errorf(jobs.Unavailable, "%s refuses the right bytes: %w", to.ID.Short(), err)
 		}

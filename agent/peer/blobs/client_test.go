@@ -185,13 +185,13 @@ func TestFetchLeavesASlowPeer(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				slow := n.honest("slow")
 				slow.throttle.Set(rate, rate)
-				b := blobstest.Put(t, slow.store, job, make([]byte, size))
+				b := blobstest.Put(t, slow.store, job, randomBytes(0, size))
 				begun := time.Now()
 				other := n.fake("other", &fake{get: func(s gridv1.Blobs_GetServer) error {
 					if time.Since(begun) < test.busy {
 						return jobs.Errorf(jobs.Exhausted, "busy")
 					}
-					return sends(false, slices.Collect(slices.Chunk(make([]byte, size), blobs.ChunkSize))...)(s)
+					return sends(false, slices.Collect(slices.Chunk(randomBytes(0, size), blobs.ChunkSize))...)(s)
 				}})
 				self, c := n.client(0)
 				err := c.Fetch(t.Context(), blobs.For(job), b, members(slow, other))
@@ -251,8 +251,8 @@ func TestALargeBlobHasFewReaders(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := n.honest("p")
 		p.rules.crowd = true
-		large := blobstest.Put(t, p.store, job, make([]byte, blobs.LargeBlob))
-		small := blobstest.Put(t, p.store, job, make([]byte, blobs.LargeBlob-1))
+		large := blobstest.Put(t, p.store, job, randomBytes(0, blobs.LargeBlob))
+		small := blobstest.Put(t, p.store, job, randomBytes(0, blobs.LargeBlob-1))
 		open := func(b jobs.Blob) (gridv1.Blobs_GetClient, context.CancelFunc, error) {
 			ctx, cancel := context.WithCancel(t.Context())
 			stream, err := n.raw(p).Get(ctx, &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:]})
@@ -295,7 +295,7 @@ func TestALargeBlobHasFewReaders(t *testing.T) {
 func TestP11OneSlowReader(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := n.honest("p")
-		large := blobstest.Put(t, p.store, job, make([]byte, blobs.LargeBlob))
+		large := blobstest.Put(t, p.store, job, randomBytes(0, blobs.LargeBlob))
 		for i := range 2 {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -318,7 +318,7 @@ func TestFetchKeepsToAFewTransfersAPeer(t *testing.T) {
 		_, c := n.client(0)
 		var group sync.WaitGroup
 		for i := range 40 {
-			b := blobstest.Put(t, p.store, job, bytes.Repeat([]byte{byte(i)}, 100_000))
+			b := blobstest.Put(t, p.store, job, randomBytes(byte(i), 100_000))
 			group.Go(func() {
 				if err := c.Fetch(t.Context(), blobs.For(job), b, members(p)); err != nil {
 					t.Error(err)
@@ -446,7 +446,7 @@ func TestManyReadersOfASlowPeer(t *testing.T) {
 				p := n.honest("p")
 				p.rules.crowd = true
 				p.throttle.Set(rate, rate)
-				b := blobstest.Put(t, p.store, job, make([]byte, 1<<20))
+				b := blobstest.Put(t, p.store, job, randomBytes(0, 1<<20))
 				var group sync.WaitGroup
 				for range readers {
 					_, c := n.client(0)

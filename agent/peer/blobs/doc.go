@@ -44,6 +44,17 @@
 // finishes in the background. A checkpoint's holder gets no such early substitute, and its transfers never continue in the background,
 // because the next checkpoint must not wait for them.
 //
+// # Compression
+//
+// A sender compresses each chunk separately with Zstandard, if the link is slower than 32 MiB/s (fastLink) and the chunk shrinks. It knows
+// that the link is slow if either end has such a network limit. Otherwise, each second in which its transfers to a peer wait for the
+// network lets it compress the next 32 MiB for that peer. A fast link never builds up that allowance, and an encoder that holds up a link
+// uses it up. A slow link needs about a quarter of a second to show. The receiver states in each transfer whether it reads compressed
+// chunks, so an older peer gets none.
+//
+// Limits and the stall rule count a chunk's size on the network, but at least an eighth of its content (maxGain). At the default limit of
+// a PC in use, a sender therefore compresses at most 4 MiB/s. Offsets, digests and receipts refer to the content.
+//
 // # Downloads in a subnet
 //
 // Before the download of a shared file of 64 KiB or more (minTracked) leaves its subnet, it asks a tracker there which agents are fetching

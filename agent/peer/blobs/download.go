@@ -243,6 +243,10 @@ func (d *download) recordFailure(m peer.Member, err error) {
 	if errors.Is(err, errStalled) {
 		d.client.Health.TimedOut(m.ID)
 	}
+	if errors.Is(err, errMalformedChunk) { // Unlike wrong content, it cannot have come from the member's disk or its own source.
+		d.client.Health.AddStrike(m.ID)
+		d.exclude(m, err)
+	}
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
 		r.busy, r.shouldRetry = true, true

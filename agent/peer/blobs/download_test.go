@@ -198,7 +198,7 @@ func TestStallTimeout(t *testing.T) {
 		self.throttle.Set(32<<10, 1<<40)
 		ctx, cancel := blobs.WithStallTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := c.Fetch(ctx, blobs.For(job), blobstest.Put(t, p.store, job, make([]byte, 2<<20)), members(p)); err != nil {
+		if err := c.Fetch(ctx, blobs.For(job), blobstest.Put(t, p.store, job, randomBytes(0, 2<<20)), members(p)); err != nil {
 			t.Errorf("a download of a minute: %v", err)
 		}
 		began := time.Now()

@@ -30,7 +30,7 @@ type forwardPool struct {
 // newForwardPool starts the holders. Those with a fake use it instead of a real service.
 func newForwardPool(t *testing.T, n *network, size int, fakes map[int]*fake) *forwardPool {
 	self, client := n.client(0)
-	p := &forwardPool{client: client, blob: blobstest.Put(t, self.store, job, make([]byte, size))}
+	p := &forwardPool{client: client, blob: blobstest.Put(t, self.store, job, randomBytes(0, size))}
 	byID := map[jobs.AgentID]*node{}
 	for _, name := range []string{"a", "b", "c"} {
 		holder := n.node(name)
@@ -132,7 +132,7 @@ func TestForwardAtTheLowestLimit(t *testing.T) {
 		for _, holder := range p.nodes {
 			holder.throttle.Set(32<<10, 1<<40)
 		}
-		blobstest.Put(t, p.nodes[0].store, job, make([]byte, p.blob.Size))
+		blobstest.Put(t, p.nodes[0].store, job, randomBytes(0, int(p.blob.Size)))
 		small := blobstest.Put(t, p.nodes[1].store, job, []byte("small"))
 		time.AfterFunc(10*time.Second, func() {
 			if _, err := get(t, n, p.nodes[1], job, small.Digest); err != nil {
@@ -148,7 +148,7 @@ func TestForwardWaitsForAnOlderHoldersDownload(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		var p *forwardPool
 		var puts atomic.Int32
-		older := &fake{progress: olderRelease, get: sendsAll(make([]byte, 4*forwardedSize))}
+		older := &fake{progress: olderRelease, get: sendsAll(randomBytes(0, 4*forwardedSize))}
 		older.put = func(gridv1.Blobs_PutServer) (*gridv1.PutReply, error) {
 			puts.Add(1)
 			time.Sleep(time.Minute)
@@ -191,7 +191,7 @@ func TestForwardKeepsItsPace(t *testing.T) {
 					holder.throttle.Set(c.rates[i], 1<<40)
 				}
 				if c.isSource {
-					blobstest.Put(t, p.nodes[0].store, job, make([]byte, size))
+					blobstest.Put(t, p.nodes[0].store, job, randomBytes(0, size))
 					o.Source = p.nodes[0].ID
 				}
 				began := time.Now()
@@ -266,7 +266,7 @@ func TestForwardPastAHungFirstHolder(t *testing.T) {
 func TestForwardFromASource(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := newForwardPool(t, n, forwardedSize, nil)
-		time.AfterFunc(100*time.Millisecond, func() { blobstest.Put(t, p.nodes[1].store, job, make([]byte, forwardedSize)) })
+		time.AfterFunc(100*time.Millisecond, func() { blobstest.Put(t, p.nodes[1].store, job, randomBytes(0, forwardedSize)) })
 		p.forward(t, blobs.Forwarding{Source: p.nodes[1].ID}, 3, 0, 1, 2)
 	})
 }
@@ -363,13 +363,13 @@ func TestForwardFromASlowSourceThatCannotResume(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		const size = 32 << 20
 		older := &fake{put: hang, get: func(s gridv1.Blobs_GetServer) error {
-			for sent := 0; sent < size; sent += blobs.ChunkSize {
+			for data := range slices.Chunk(randomBytes(0, size), blobs.ChunkSize) {
 				select {
 				case <-time.After(4 * time.Second):
 				case <-s.Context().Done():
 					return nil
 				}
-				if err := s.Send(&gridv1.GetReply{Data: make([]byte, blobs.ChunkSize)}); err != nil {
+				if err := s.Send(&gridv1.GetReply{Data: data}); err != nil {
 					return err
 				}
 			}

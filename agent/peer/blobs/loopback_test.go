@@ -146,7 +146,7 @@ func putRandom(b *testing.B, s blobs.Store) {
 func BenchmarkFetch(b *testing.B) {
 	grid := identitytest.NewGrid(b)
 	from, to := newMachine(b, grid), newMachine(b, grid)
-	blob := blobstest.Put(b, from.store, job, make([]byte, 64<<20))
+	blob := blobstest.Put(b, from.store, job, randomBytes(0, 64<<20))
 	b.SetBytes(blob.Size)
 	for b.Loop() {
 		if err := to.client.Fetch(b.Context(), blobs.For(job), blob, []peer.Member{from.Member}); err != nil {

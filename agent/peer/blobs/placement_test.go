@@ -33,7 +33,7 @@ func TestSlowThirdReplicaContinuesInTheBackground(t *testing.T) {
 				self, c := n.client(0)
 				a, z, slow := n.honest("a"), n.honest("z"), n.honest("slow")
 				slow.throttle.Set(64<<10, 1<<40)
-				b, began := blobstest.Put(t, self.store, job, make([]byte, 8<<20)), time.Now()
+				b, began := blobstest.Put(t, self.store, job, randomBytes(0, 8<<20)), time.Now()
 				receipts, err := c.Place(t.Context(), blobs.For(job), b, office(a, z, slow))
 				if expectReceipts(t, receipts, b, a, z); err != nil || time.Since(began) > blobs.MinGrace+time.Second {
 					t.Errorf("it took %s: %v", time.Since(began), err)
@@ -72,7 +72,7 @@ func claimsProgress() *fake {
 func TestHoldersThatClaimProgressGetSubstitutes(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		self, c := n.client(0)
-		b := blobstest.Put(t, self.store, job, make([]byte, 1<<20))
+		b := blobstest.Put(t, self.store, job, randomBytes(0, 1<<20))
 		ranked := peer.Holders(b.Digest, office(n.node("a"), n.node("b"), n.node("c"), n.node("d")), 4)
 		n.fake(ranked[0].Address, claimsProgress())
 		n.fake(ranked[1].Address, claimsProgress())
@@ -98,7 +98,7 @@ func TestAReceiverCannotKeepAPutOpen(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				self, c := n.client(0)
-				b, began := blobstest.Put(t, self.store, job, make([]byte, 1<<20)), time.Now()
+				b, began := blobstest.Put(t, self.store, job, randomBytes(0, 1<<20)), time.Now()
 				_, err := c.Replicate(t.Context(), blobs.For(job), b, members(n.fake("liar", test.receiver())), 1)
 				if expectKind(t, err, jobs.Unavailable); time.Since(began) > test.within {
 					t.Errorf("it took %s", time.Since(began))

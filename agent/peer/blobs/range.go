@@ -78,17 +78,17 @@ func (w wanted) request() *gridv1.GetRequest {
 
 // sendRange is send for a range. If the bytes do not have the expected digest, either the blob is damaged and is deleted, or the
 // request is wrong. Both end the stream with an error, so the reader does not take this peer for dishonest.
-func (s *Service) sendRange(d jobs.Digest, req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
+func (s *Service) sendRange(d jobs.Digest, req *gridv1.GetRequest, out outgoing) error {
 	content, err := record.BlobFromProto(req.GetRange())
 	if err != nil {
 		return jobs.Errorf(jobs.Invalid, "get blob: range: %w", err)
 	}
 	check := digestChecker(content.Digest)
 	err = readRange(s.o.Store, Range{Within: d, Offset: req.GetOffset(), Content: content}, func(r io.Reader) error {
-		return s.stream(r, content.Size, req.GetResume(), check, stream)
+		return s.stream(r, content.Size, check, out)
 	})
 	if err == nil && !check.matches() || jobs.KindOf(err) == jobs.Corrupt {
-		return cmp.Or(s.o.Store.Verify(stream.Context(), d), jobs.Errorf(jobs.Invalid, "that range of blob %s has another digest", short(d)))
+		return cmp.Or(s.o.Store.Verify(out.ctx, d), jobs.Errorf(jobs.Invalid, "that range of blob %s has another digest", short(d)))
 	}
 	return err
 }

@@ -135,6 +135,6 @@ func (c *Client) offer(ctx context.Context, to Peer, h header) (receipt record.E
 	if h.claim.Kind != Input || !HasOtherJob(c.store, h.claim.Job, h.blob.Digest, nil) {
 		return receipt, true, nil
 	}
-	receipt, err = send(ctx, to, h, nil, c.Throttle)
+	receipt, err = c.send(ctx, to, h, nil)
 	return receipt, jobs.KindOf(err) == jobs.Corrupt, err // To a peer that lacks the blob, it ends too early.
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/identity"
@@ -67,6 +69,7 @@ type Service struct {
 	gridv1.UnimplementedBlobsServer
 	o     ServiceOptions
 	limit limiter
+	links links
 	puts  sync.Map // from the putKey of a running Put to its *runningPut
 }
 
@@ -119,14 +122,15 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 		return err
 	}
 	defer leave()
+	out := outgoing{ctx: stream.Context(), resume: req.GetResume(), to: s.links.to(caller.ID).receiverOfGet(req, stream)}
 	if req.GetRange() != nil {
-		return s.sendRange(d, req, stream)
+		return s.sendRange(d, req, out)
 	}
 	done := func(error) {}
 	if observer, ok := s.o.Policy.(ReadObserver); ok {
 		done = observer.Reading(caller, job, d)
 	}
-	err = s.send(caller.ID, d, req.GetResume(), open, stream)
+	err = s.send(caller.ID, d, open, out)
 	done(err)
 	return err
 }
@@ -134,9 +138,16 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 // opener returns a blob's bytes and their number.
 type opener func(context.Context) (io.ReadCloser, int64, error)
 
-// send streams a blob after its first resume bytes.
-func (s *Service) send(caller jobs.KeyID, d jobs.Digest, resume int64, open opener, stream gridv1.Blobs_GetServer) error {
-	r, size, err := open(stream.Context())
+// outgoing is the reply to a Get.
+type outgoing struct {
+	ctx    context.Context // of the stream
+	resume int64           // bytes that the reader has already
+	to     receiver
+}
+
+// send streams a blob.
+func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open opener, out outgoing) error {
+	r, size, err := open(out.ctx)
 	if err != nil {
 		return err
 	}
@@ -147,21 +158,22 @@ func (s *Service) send(caller jobs.KeyID, d jobs.Digest, resume int64, open open
 	defer leave()
 	// Reading a long start of the blob would keep the reader waiting.
 	var check *checker
-	if resume <= maxReread && !isRecentlyVerified(s.o.Store, d, trustedForSending) {
+	if out.resume <= maxReread && !isRecentlyVerified(s.o.Store, d, trustedForSending) {
 		check = damageChecker(s.o.Store, d)
 	}
-	err = s.stream(r, size, resume, check, stream)
+	err = s.stream(r, size, check, out)
 	if cerr := r.Close(); err == nil {
 		err = cerr
 	}
 	if err == nil && check != nil && !check.matches() || jobs.KindOf(err) == jobs.Corrupt {
-		return s.o.Store.Verify(context.WithoutCancel(stream.Context()), d) // reads it again, and deletes it if the disk was at fault
+		return s.o.Store.Verify(context.WithoutCancel(out.ctx), d) // reads it again, and deletes it if the disk was at fault
 	}
 	return err
 }
 
-// stream sends the size bytes of r, except the first resume. It writes all of them to check, unless that is nil.
-func (s *Service) stream(r io.Reader, size, resume int64, check *checker, to gridv1.Blobs_GetServer) error {
+// stream sends the size bytes of r, except those that the reader has. It writes all of them to check, unless that is nil.
+func (s *Service) stream(r io.Reader, size int64, check *checker, out outgoing) error {
+	resume := out.resume
 	if resume < 0 || resume > 0 && resume >= size {
 		return jobs.Errorf(jobs.Invalid, "cannot resume at offset %d of %d bytes", resume, size)
 	}
@@ -173,10 +185,7 @@ func (s *Service) stream(r io.Reader, size, resume int64, check *checker, to gri
 	} else if err != nil {
 		return err
 	}
-	p := newPace(to.Context(), s.o.Throttle)
-	return sendChunks(p, r, size-resume, func(data []byte) error {
-		return to.Send(&gridv1.GetReply{Data: data, Resumed: resume > 0 && p.moved.Load() == 0})
-	})
+	return sendChunks(newPace(out.ctx, s.o.Throttle), r, size-resume, out.to)
 }
 
 // Have tells which blobs are kept for the job, and stay.
@@ -220,7 +229,7 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if err != nil {
 		return err
 	}
-	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func(buffer []byte) ([]byte, error) { return nextData(stream, buffer) }}
+	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func(buffer []byte) (chunk, error) { return receiveChunk(stream, buffer) }}
 	h, err := readHeader(in.pace, stream, caller.ID)
 	if err != nil {
 		return err
@@ -236,6 +245,9 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 		return err
 	}
 	defer end()
+	if err := stream.SendHeader(metadata.Pairs(compressionHeader, s.o.Throttle.wantedCompression().String())); err != nil {
+		return err
+	}
 	if err := s.store(stream.Context(), h, in); err != nil {
 		return err
 	}
@@ -403,7 +415,7 @@ func readHeader(p *pace, stream gridv1.Blobs_PutServer, author jobs.KeyID) (head
 	if err != nil {
 		return header{}, err
 	}
-	if m.GetHeader() == nil || len(m.GetData()) > 0 {
+	if m.GetHeader() == nil || len(m.GetData()) > 0 || len(m.GetZstd()) > 0 {
 		return header{}, jobs.Errorf(jobs.Invalid, "put blob: the first message must be the header alone")
 	}
 	h, err := headerFromProto(m.GetHeader(), author)
@@ -413,16 +425,16 @@ func readHeader(p *pace, stream gridv1.Blobs_PutServer, author jobs.KeyID) (head
 	return h, nil
 }
 
-// nextData receives a chunk, which the codec of package rpc puts into buffer.
-func nextData(stream gridv1.Blobs_PutServer, buffer []byte) ([]byte, error) {
+// receiveChunk receives a chunk, which the codec of package rpc puts into buffer.
+func receiveChunk(stream gridv1.Blobs_PutServer, buffer []byte) (chunk, error) {
 	m := &gridv1.PutRequest{Data: buffer}
 	if err := stream.RecvMsg(m); err != nil {
-		return nil, err
+		return chunk{}, err
 	}
 	if m.GetHeader() != nil {
-		return nil, jobs.Errorf(jobs.Invalid, "put blob: a second header")
+		return chunk{}, jobs.Errorf(jobs.Invalid, "put blob: a second header")
 	}
-	return m.GetData(), nil
+	return chunk{data: m.GetData(), zstd: m.GetZstd()}, nil
 }
 
 // makeReceipt signs that the key's owner keeps the blob for the job.

@@ -317,7 +317,7 @@ func TestPutTrickles(t *testing.T) {
 func TestGetStalls(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := n.honest("p")
-		b := blobstest.Put(t, p.store, job, make([]byte, 8<<20))
+		b := blobstest.Put(t, p.store, job, randomBytes(0, 8<<20))
 		stream, err := n.raw(p).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:]})
 		if err != nil {
 			t.Fatal(err)

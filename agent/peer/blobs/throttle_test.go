@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // bound returns what makes a throttle with a bound of the network alone.
@@ -44,17 +45,17 @@ func TestThrottleOfTheNetwork(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				throttle := test.set()
 				begun := time.Now()
-				err := sendChunks(newPace(t.Context(), throttle), bytes.NewReader(make([]byte, size)), size, func([]byte) error { return nil })
+				err := sendChunks(newPace(t.Context(), throttle), bytes.NewReader(make([]byte, size)), size, discard())
 				took := time.Since(begun)
 				if err != nil || took > test.want || took < test.want-chunkSize/leastRate*time.Second {
 					t.Errorf("took %s, expected %s: %v", took, test.want, err)
 				}
 				left := newPace(t.Context(), throttle)
-				in := &incoming{pace: left, next: func([]byte) ([]byte, error) {
+				in := &incoming{pace: left, next: func([]byte) (chunk, error) {
 					if left.moved.Load() == size {
-						return nil, io.EOF
+						return chunk{}, io.EOF
 					}
-					return make([]byte, chunkSize), nil
+					return chunk{data: make([]byte, chunkSize)}, nil
 				}}
 				begun = time.Now()
 				n, err := io.Copy(io.Discard, in)
@@ -111,9 +112,15 @@ func TestThrottleEndsWithItsStream(t *testing.T) {
 		defer cancel()
 		time.AfterFunc(time.Second, cancel)
 		begun := time.Now()
-		err := sendChunks(newPace(stream, throttle), bytes.NewReader(make([]byte, 1<<20)), 1<<20, func([]byte) error { return nil })
+		err := sendChunks(newPace(stream, throttle), bytes.NewReader(make([]byte, 1<<20)), 1<<20, discard())
 		if took := time.Since(begun); err == nil || errors.Is(err, io.EOF) || took > 2*time.Second {
 			t.Errorf("took %s: %v", took, err)
 		}
 	})
+}
+
+// discard returns a receiver that takes only plain chunks.
+func discard() receiver {
+	plain := func(bool) gridv1.Compression { return gridv1.Compression_COMPRESSION_UNSPECIFIED }
+	return receiver{link: new(link), send: func(chunk) error { return nil }, wanted: plain}
 }

@@ -34,7 +34,7 @@ var errStalled = jobs.Errorf(jobs.Unavailable, "the transfer has stalled")
 
 // meter measures the receiving end of a transfer.
 type meter struct {
-	received atomic.Int64 // bytes that have passed the throttle
+	received atomic.Int64 // the weight of the chunks that have passed the throttle
 	net      atomic.Int64 // nanoseconds spent waiting for the stream
 }
 
@@ -47,7 +47,7 @@ type pace struct {
 	meter    *meter
 	began    time.Time    // zero unless this end began the transfer
 	steps    chan func()  // nil until the first
-	moved    atomic.Int64 // bytes that this end has sent or received
+	moved    atomic.Int64 // the weight of the chunks that this end has sent or received
 
 	mu       sync.Mutex // guards the fields below
 	credit   int64      // bytes since the stall timeout last restarted
@@ -161,11 +161,12 @@ func isEnd(err error) bool { return err == io.EOF } //nolint:errorlint // See ab
 // incoming reads a stream of data messages as bytes.
 type incoming struct {
 	pace *pace
-	// next blocks on the stream, and returns io.EOF after the last message. It may put the data into buffer.
-	next   func(buffer []byte) ([]byte, error)
-	buffer *[chunkSize]byte // from buffers; nil before the first message
-	rest   []byte
-	err    error // why the stream ended, io.EOF included
+	// next blocks on the stream, and returns io.EOF after the last message. It may put the chunk into buffer.
+	next    func(buffer []byte) (chunk, error)
+	buffer  *[chunkSize]byte // from buffers; nil before the first message
+	rest    []byte
+	content int64 // bytes of the blob that have arrived
+	err     error // why the stream ended, io.EOF included
 }
 
 // Read implements io.Reader.
@@ -195,16 +196,19 @@ func (r *incoming) fill() {
 
 func (r *incoming) receive() ([]byte, error) {
 	p, asked := r.pace, time.Now()
-	data, err := awaitStep(p, func() ([]byte, error) { return r.next(r.buffer[:0]) })
+	c, err := awaitStep(p, func() (chunk, error) { return r.next(r.buffer[:0]) })
 	if err != nil {
 		return nil, err
 	}
-	if len(data) == 0 {
-		return nil, jobs.Errorf(jobs.Invalid, "a message without data")
-	}
 	p.meter.net.Add(int64(time.Since(asked)))
-	p.count(len(data))
-	for left := len(data); left > 0; {
+	data, err := r.decode(c)
+	if err != nil {
+		return nil, err
+	}
+	r.content += int64(len(data))
+	weight := c.weight(len(data))
+	p.count(weight)
+	for left := weight; left > 0; {
 		n := min(left, p.throttle.turnSize())
 		if err := wait(p.ctx, p.throttle.networkLimiter(), n); err != nil {
 			return nil, err
@@ -216,28 +220,51 @@ func (r *incoming) receive() ([]byte, error) {
 	return data, nil
 }
 
-// sendChunks cuts the size bytes of r into messages. The data of a message is valid until send returns.
-func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) error {
+// decode returns a chunk's content. A compressed chunk may be in r.buffer, so another buffer takes the content and replaces that.
+func (r *incoming) decode(c chunk) ([]byte, error) {
+	switch {
+	case c.wireSize() == 0:
+		return nil, jobs.Errorf(jobs.Invalid, "a message without data")
+	case len(c.zstd) == 0:
+		return c.data, nil
+	case len(c.data) > 0:
+		return nil, jobs.Errorf(jobs.Corrupt, "%w: the message has plain data too", errMalformedChunk)
+	}
+	defer buffers.Put(r.buffer)
+	r.buffer = buffers.Get().(*[chunkSize]byte)
+	return decompress(c.zstd, r.buffer)
+}
+
+// sendChunks cuts the size bytes of r into messages. A chunk is valid until to.send returns.
+func sendChunks(p *pace, r io.Reader, size int64, to receiver) error {
 	whole := buffers.Get().(*[chunkSize]byte)
-	for next := firstChunk; p.moved.Load() < size; {
+	var onWire int64
+	for next, left := firstChunk, size; left > 0; {
 		began := time.Now()
-		buf := whole[:min(size-p.moved.Load(), int64(min(next, p.throttle.turnSize())))]
-		_, err := io.ReadFull(r, buf)
+		data := whole[:min(left, int64(min(next, p.throttle.turnSize())))]
+		_, err := io.ReadFull(r, data)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
 		}
 		if err != nil {
 			return err
 		}
-		if err := wait(p.ctx, p.throttle.networkLimiter(), len(buf)); err != nil {
+		c, err := to.encode(data, p.throttle)
+		if err != nil {
 			return err
 		}
-		if err := awaitSend(p, send, buf); err != nil {
+		weight := c.weight(len(data))
+		if err := wait(p.ctx, p.throttle.networkLimiter(), weight); err != nil {
 			return err
 		}
-		p.count(len(buf))
-		p.advance(int64(len(buf)))
-		next = nextChunk(len(buf), time.Since(began), p.moved.Load())
+		if err := awaitSend(p, to.deliver, c); err != nil {
+			return err
+		}
+		p.count(weight)
+		p.advance(int64(weight))
+		left, onWire = left-int64(len(data)), onWire+int64(c.wireSize())
+		// The next chunk may not shrink, so one that has shrunk to almost nothing must not make it large.
+		next = nextChunk(min(len(data), maxGain*c.wireSize()), time.Since(began), onWire)
 	}
 	buffers.Put(whole) // Not after an error: a send that timed out may still read it.
 	return nil

@@ -45,7 +45,7 @@ func TestStepEndsAfterItsTimeout(t *testing.T) {
 				conn := lateConn{lateStep: step}
 				// Each transfer has its own goroutine, so that this one's timer does not order it before its late step.
 				go func() {
-					if reply, err := put(t.Context(), conn, header{}, nil, nil); reply != nil || !errors.Is(err, errStalled) {
+					if reply, err := new(Client).put(t.Context(), Peer{Conn: conn}, header{}, nil); reply != nil || !errors.Is(err, errStalled) {
 						t.Errorf("put returned %v and %v, expected a timeout", reply, err)
 					}
 				}()

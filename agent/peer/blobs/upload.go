@@ -50,7 +50,7 @@ func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.En
 // upload sends a blob from the local store, unless the peer has its bytes already.
 func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope, error) {
 	if h.isForwarded() {
-		return send(ctx, to, h, nil, c.Throttle)
+		return c.send(ctx, to, h, nil)
 	}
 	if receipt, sendData, err := c.offer(ctx, to, h); !sendData {
 		return receipt, err
@@ -59,7 +59,7 @@ func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope
 	if err != nil {
 		return record.Envelope{}, err
 	}
-	receipt, err := send(ctx, to, h, r, c.Throttle)
+	receipt, err := c.send(ctx, to, h, r)
 	if err = errors.Join(err, r.Close()); jobs.KindOf(err) == jobs.Corrupt {
 		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // It deletes a damaged copy, so that others are used.
 	}
@@ -72,16 +72,20 @@ type Peer struct {
 	ID   jobs.KeyID
 }
 
-// Send gives a program or an input, whose bytes r has, to one peer and returns the peer's receipt, verified. It is
-// for callers without a store of their own; others call Replicate.
+// Send is Client.Send for a caller without a client. Each call has to find out again whether the link is slow.
 func Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
-	return send(ctx, to, header{claim: For(job), blob: b}, r, nil)
+	return new(Client).Send(ctx, to, job, b, r)
 }
 
-func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (record.Envelope, error) {
+// Send uploads a program or an input from r to one peer, and returns the peer's verified receipt. It does not use the local store.
+func (c *Client) Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
+	return c.send(ctx, to, header{claim: For(job), blob: b}, r)
+}
+
+func (c *Client) send(ctx context.Context, to Peer, h header, r io.Reader) (record.Envelope, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	reply, err := put(ctx, to.Conn, h, r, t)
+	reply, err := c.put(ctx, to, h, r)
 	if err != nil {
 		return record.Envelope{}, fmt.Errorf("send blob %s: %w", short(h.blob.Digest), err)
 	}
@@ -93,16 +97,16 @@ func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (rec
 }
 
 // put runs a Put; with a nil r it sends only the header. The stream ends with ctx.
-func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Reader, t *Throttle) (*gridv1.PutReply, error) {
-	p := newCallerPace(ctx, t)
-	stream, err := awaitStep(p, func() (gridv1.Blobs_PutClient, error) { return gridv1.NewBlobsClient(conn).Put(ctx) })
+func (c *Client) put(ctx context.Context, to Peer, h header, r io.Reader) (*gridv1.PutReply, error) {
+	p := newCallerPace(ctx, c.Throttle)
+	stream, err := awaitStep(p, func() (gridv1.Blobs_PutClient, error) { return gridv1.NewBlobsClient(to.Conn).Put(ctx) })
 	if err != nil {
 		return nil, err // it may wrap io.EOF, too
 	}
-	defer follow(p, conn, h)()
+	defer follow(p, to.Conn, h)()
 	err = awaitSend(p, stream.Send, &gridv1.PutRequest{Header: h.toProto()})
 	if err == nil && r != nil {
-		err = sendChunks(p, r, h.blob.Size, func(data []byte) error { return stream.Send(&gridv1.PutRequest{Data: data}) })
+		err = sendChunks(p, r, h.blob.Size, c.links.to(to.ID).receiverOfPut(stream, h.blob.Size))
 	}
 	// gRPC's Send says io.EOF when the peer has answered already; the answer is what counts.
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -18,10 +18,11 @@ const (
 	maxChunkMessage = 257 << 10
 )
 
-// The numbers of the field "data".
+// The numbers of the fields that hold a chunk.
 const (
 	getReplyData   protowire.Number = 1
 	putRequestData protowire.Number = 2
+	zstdData       protowire.Number = 3 // in both messages
 )
 
 // chunkPool is a mem.BufferPool for up to maxChunkMessage bytes. Its buffers are not cleared.
@@ -84,24 +85,28 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// unmarshalChunk decodes a message that has nothing but a blob's data, and reports whether it was one. It overwrites the data
-// that v has, so a receiver that passes the same message again needs no new buffer.
-func unmarshalChunk(encoded mem.BufferSlice, v any) bool {
+// unmarshalChunk decodes a message that has nothing but a blob's plain or compressed data, and reports whether it was one. Either
+// kind overwrites the plain data that v has, so a receiver that passes a buffer there needs no new one.
+func unmarshalChunk(encoded mem.BufferSlice, v any) (ok bool) {
+	var data, zstd []byte
 	switch m := v.(type) {
 	case *gridv1.GetReply:
-		if data, ok := onlyField(encoded, getReplyData, m.GetData()); ok {
-			m.Reset()
-			m.Data = data
-			return true
+		if data, zstd, ok = onlyChunk(encoded, getReplyData, m.GetData()); ok {
+			*m = gridv1.GetReply{Data: data, Zstd: zstd}
 		}
 	case *gridv1.PutRequest:
-		if data, ok := onlyField(encoded, putRequestData, m.GetData()); ok {
-			m.Reset()
-			m.Data = data
-			return true
+		if data, zstd, ok = onlyChunk(encoded, putRequestData, m.GetData()); ok {
+			*m = gridv1.PutRequest{Data: data, Zstd: zstd}
 		}
 	}
-	return false
+	return ok
+}
+
+func onlyChunk(encoded mem.BufferSlice, dataField protowire.Number, buffer []byte) (data, zstd []byte, ok bool) {
+	if data, ok = onlyField(encoded, dataField, buffer); !ok {
+		zstd, ok = onlyField(encoded, zstdData, buffer)
+	}
+	return data, zstd, ok
 }
 
 // onlyField copies a field of bytes into buffer, which it may replace, if the encoded message consists of that field.

@@ -29,6 +29,10 @@ func TestChunksAreCodedLikeOtherMessages(t *testing.T) {
 		for _, pair := range [][2]proto.Message{
 			{&gridv1.GetReply{Data: data}, &gridv1.GetReply{Data: []byte("earlier")}},
 			{&gridv1.PutRequest{Data: data}, &gridv1.PutRequest{Header: &gridv1.PutHeader{}}},
+			{&gridv1.GetReply{Zstd: data}, &gridv1.GetReply{Data: []byte("earlier")}},
+			{&gridv1.GetReply{Data: data}, &gridv1.GetReply{Zstd: []byte("earlier")}},
+			{&gridv1.PutRequest{Zstd: data}, &gridv1.PutRequest{Data: []byte("earlier")}},
+			{&gridv1.PutRequest{Zstd: data, Data: data}, &gridv1.PutRequest{}},
 			{&gridv1.PutRequest{Data: data, Header: &gridv1.PutHeader{Unit: 1}}, &gridv1.PutRequest{}},
 		} {
 			sent, received := pair[0], pair[1]

@@ -62,7 +62,7 @@ func (p *lanPool) startAgents(count int, versions ...string) {
 
 // subtest runs a part of a test on the pool. A failure ends the whole test, because it may leave PCs switched off.
 func (p *lanPool) subtest(name string, part func()) {
-	parent := p.lan.t
+	parent := p.lan.t.(*testing.T)
 	defer func() { p.t, p.lan.t = parent, parent }()
 	passed := parent.Run(name, func(t *testing.T) {
 		p.t, p.lan.t = t, t

@@ -35,7 +35,7 @@ var lanCount atomic.Int32
 
 // lan is two Ethernet subnets and a router that forwards no broadcasts. All of it is inside network namespaces of its own.
 type lan struct {
-	t      *testing.T
+	t      testing.TB
 	router string // the namespace with the bridges
 	hosts  int
 }
@@ -47,7 +47,7 @@ type lanHost struct {
 	gateway string
 }
 
-func newLAN(t *testing.T) *lan {
+func newLAN(t testing.TB) *lan {
 	t.Helper()
 	testenv.Root(t)
 	l := &lan{t: t, router: fmt.Sprintf("night%d-%d", os.Getpid(), lanCount.Add(1))}
@@ -62,7 +62,13 @@ func newLAN(t *testing.T) *lan {
 // newGrid starts a grid for native jobs, without agents. It also returns the host of the coordinator and the submitter.
 func (l *lan) newGrid(timeout time.Duration) (*grid, *lanHost) {
 	l.t.Helper()
-	g, server := emptyGrid(l.t, timeout), l.addHost(homeSubnet)
+	return l.newGridOf(timeout, "")
+}
+
+// newGridOf is newGrid with the programs in a folder.
+func (l *lan) newGridOf(timeout time.Duration, programs string) (*grid, *lanHost) {
+	l.t.Helper()
+	g, server := emptyGridOf(l.t, timeout, programs), l.addHost(homeSubnet)
 	g.needSandbox()
 	g.submitFrom(server)
 	g.coordinator.on = server.command

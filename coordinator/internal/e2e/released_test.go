@@ -88,7 +88,7 @@ func unpackFromGit(tree, dir string) error {
 
 // releasedPrograms returns the folder of a release's programs. A test that needs any but the oldest or the newest release runs
 // only in the nightly suite.
-func releasedPrograms(t *testing.T, commit string) string {
+func releasedPrograms(t testing.TB, commit string) string {
 	t.Helper()
 	if commit != firstRelease && commit != newestRelease {
 		testenv.Nightly(t)

@@ -40,6 +40,11 @@ func dialer(id *identity.Identity) *rpc.Dialer {
 	return rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return id }, Root: id.Root})
 }
 
+// dialerOf is dialer on the submitter's host.
+func (g *grid) dialerOf(id *identity.Identity) *rpc.Dialer {
+	return rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return id }, Root: id.Root, Dial: g.dial})
+}
+
 // call gives f a connection to a peer, as the submitter.
 func (g *grid) call(address string, f func(context.Context, grpc.ClientConnInterface) error) error {
 	return g.callWithin(5*time.Second, address, f)
@@ -50,7 +55,7 @@ func (g *grid) callWithin(timeout time.Duration, address string, f func(context.
 	if err != nil {
 		return err
 	}
-	dialer := rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return id }, Root: id.Root, Dial: g.dial})
+	dialer := g.dialerOf(id)
 	defer dialer.Close()
 	conn, err := dialer.Conn(address, jobs.KeyID{})
 	if err != nil {

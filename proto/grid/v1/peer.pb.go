@@ -125,6 +125,58 @@ func (UnitState) EnumDescriptor() ([]byte, []int) {
 	return file_grid_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
+// Compression is what the receiver of a blob asks of its sender. The sender may send any chunk plain.
+type Compression int32
+
+const (
+	// The receiver cannot read compressed chunks.
+	Compression_COMPRESSION_UNSPECIFIED Compression = 0
+	Compression_COMPRESSION_IF_SLOW     Compression = 1
+	// The receiver has a low network limit.
+	Compression_COMPRESSION_ALWAYS Compression = 2
+)
+
+// Enum value maps for Compression.
+var (
+	Compression_name = map[int32]string{
+		0: "COMPRESSION_UNSPECIFIED",
+		1: "COMPRESSION_IF_SLOW",
+		2: "COMPRESSION_ALWAYS",
+	}
+	Compression_value = map[string]int32{
+		"COMPRESSION_UNSPECIFIED": 0,
+		"COMPRESSION_IF_SLOW":     1,
+		"COMPRESSION_ALWAYS":      2,
+	}
+)
+
+func (x Compression) Enum() *Compression {
+	p := new(Compression)
+	*p = x
+	return p
+}
+
+func (x Compression) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Compression) Descriptor() protoreflect.EnumDescriptor {
+	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
+}
+
+func (Compression) Type() protoreflect.EnumType {
+	return &file_grid_v1_peer_proto_enumTypes[2]
+}
+
+func (x Compression) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Compression.Descriptor instead.
+func (Compression) EnumDescriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
 type BlobKind int32
 
 const (
@@ -159,11 +211,11 @@ func (x BlobKind) String() string {
 }
 
 func (BlobKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[3].Descriptor()
 }
 
 func (BlobKind) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[2]
+	return &file_grid_v1_peer_proto_enumTypes[3]
 }
 
 func (x BlobKind) Number() protoreflect.EnumNumber {
@@ -172,7 +224,7 @@ func (x BlobKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BlobKind.Descriptor instead.
 func (BlobKind) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 type Role int32
@@ -214,11 +266,11 @@ func (x Role) String() string {
 }
 
 func (Role) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[3].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[4].Descriptor()
 }
 
 func (Role) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[3]
+	return &file_grid_v1_peer_proto_enumTypes[4]
 }
 
 func (x Role) Number() protoreflect.EnumNumber {
@@ -227,7 +279,7 @@ func (x Role) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Role.Descriptor instead.
 func (Role) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 type Class int32
@@ -266,11 +318,11 @@ func (x Class) String() string {
 }
 
 func (Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[4].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[5].Descriptor()
 }
 
 func (Class) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[4]
+	return &file_grid_v1_peer_proto_enumTypes[5]
 }
 
 func (x Class) Number() protoreflect.EnumNumber {
@@ -279,7 +331,7 @@ func (x Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Class.Descriptor instead.
 func (Class) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 // Scope is what Sync and Pull speak of: without a job, what every peer knows (manifests, rulings, cancels,
@@ -3574,7 +3626,8 @@ type GetRequest struct {
 	// The caller resumes a download, and has this many of the first bytes. The peer may send them all the same.
 	Resume int64 `protobuf:"varint,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	// If the peer is downloading the blob itself, it waits a moment for the bytes, and then answers that it is busy.
-	Wait          bool `protobuf:"varint,6,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait          bool        `protobuf:"varint,6,opt,name=wait,proto3" json:"wait,omitempty"`
+	Compression   Compression `protobuf:"varint,7,opt,name=compression,proto3,enum=grid.v1.Compression" json:"compression,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3651,11 +3704,20 @@ func (x *GetRequest) GetWait() bool {
 	return false
 }
 
+func (x *GetRequest) GetCompression() Compression {
+	if x != nil {
+		return x.Compression
+	}
+	return Compression_COMPRESSION_UNSPECIFIED
+}
+
 type GetReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	// In the first message only: the data starts after the request's resume bytes.
-	Resumed       bool `protobuf:"varint,2,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed bool `protobuf:"varint,2,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// Instead of data: a Zstandard frame. Its content is larger than the frame, and has at most 256 KiB, as has its window.
+	Zstd          []byte `protobuf:"bytes,3,opt,name=zstd,proto3" json:"zstd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3702,6 +3764,13 @@ func (x *GetReply) GetResumed() bool {
 		return x.Resumed
 	}
 	return false
+}
+
+func (x *GetReply) GetZstd() []byte {
+	if x != nil {
+		return x.Zstd
+	}
+	return nil
 }
 
 type HaveRequest struct {
@@ -3813,8 +3882,10 @@ func (x *HaveReply) GetHave() []bool {
 type PutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message only.
-	Header        *PutHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Data          []byte     `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	Header *PutHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Data   []byte     `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	// As in GetReply.
+	Zstd          []byte `protobuf:"bytes,3,opt,name=zstd,proto3" json:"zstd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3859,6 +3930,13 @@ func (x *PutRequest) GetHeader() *PutHeader {
 func (x *PutRequest) GetData() []byte {
 	if x != nil {
 		return x.Data
+	}
+	return nil
+}
+
+func (x *PutRequest) GetZstd() []byte {
+	if x != nil {
+		return x.Zstd
 	}
 	return nil
 }
@@ -4139,7 +4217,7 @@ func (x *PutProgressRequest) GetDigest() []byte {
 
 type PutProgressReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Zero if the caller has no such Put here.
+	// Zero if the caller has no such Put here. A compressed chunk counts with its own size, or an eighth of its content if that is more.
 	Received int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	// As in PutReply.
 	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
@@ -5300,7 +5378,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\";\n" +
 	"\x15AnnounceDownloadReply\x12\"\n" +
-	"\fpredecessors\x18\x01 \x03(\fR\fpredecessors\"\x9f\x01\n" +
+	"\fpredecessors\x18\x01 \x03(\fR\fpredecessors\"\xd7\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
@@ -5308,20 +5386,23 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05range\x18\x03 \x01(\v2\r.grid.v1.BlobR\x05range\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06resume\x18\x05 \x01(\x03R\x06resume\x12\x12\n" +
-	"\x04wait\x18\x06 \x01(\bR\x04wait\"8\n" +
+	"\x04wait\x18\x06 \x01(\bR\x04wait\x126\n" +
+	"\vcompression\x18\a \x01(\x0e2\x14.grid.v1.CompressionR\vcompression\"L\n" +
 	"\bGetReply\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
-	"\aresumed\x18\x02 \x01(\bR\aresumed\"O\n" +
+	"\aresumed\x18\x02 \x01(\bR\aresumed\x12\x12\n" +
+	"\x04zstd\x18\x03 \x01(\fR\x04zstd\"O\n" +
 	"\vHaveRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x18\n" +
 	"\adigests\x18\x02 \x03(\fR\adigests\x12\x14\n" +
 	"\x05reuse\x18\x03 \x01(\bR\x05reuse\"\x1f\n" +
 	"\tHaveReply\x12\x12\n" +
-	"\x04have\x18\x01 \x03(\bR\x04have\"L\n" +
+	"\x04have\x18\x01 \x03(\bR\x04have\"`\n" +
 	"\n" +
 	"PutRequest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.grid.v1.PutHeaderR\x06header\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xa7\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
+	"\x04zstd\x18\x03 \x01(\fR\x04zstd\"\xa7\x01\n" +
 	"\tPutHeader\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12!\n" +
 	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12%\n" +
@@ -5412,7 +5493,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\tUnitState\x12\x16\n" +
 	"\x12UNIT_STATE_WAITING\x10\x00\x12\x15\n" +
 	"\x11UNIT_STATE_LEASED\x10\x01\x12\x16\n" +
-	"\x12UNIT_STATE_RUNNING\x10\x02*S\n" +
+	"\x12UNIT_STATE_RUNNING\x10\x02*[\n" +
+	"\vCompression\x12\x1b\n" +
+	"\x17COMPRESSION_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13COMPRESSION_IF_SLOW\x10\x01\x12\x16\n" +
+	"\x12COMPRESSION_ALWAYS\x10\x02*S\n" +
 	"\bBlobKind\x12\x19\n" +
 	"\x15BLOB_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOB_KIND_PACK\x10\x01\x12\x18\n" +
@@ -5464,189 +5549,191 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 	return file_grid_v1_peer_proto_rawDescData
 }
 
-var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
 var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),                // 0: grid.v1.AgentHealth
 	(UnitState)(0),                  // 1: grid.v1.UnitState
-	(BlobKind)(0),                   // 2: grid.v1.BlobKind
-	(Role)(0),                       // 3: grid.v1.Role
-	(Class)(0),                      // 4: grid.v1.Class
-	(*Scope)(nil),                   // 5: grid.v1.Scope
-	(*SyncRequest)(nil),             // 6: grid.v1.SyncRequest
-	(*SyncReply)(nil),               // 7: grid.v1.SyncReply
-	(*PushRequest)(nil),             // 8: grid.v1.PushRequest
-	(*Record)(nil),                  // 9: grid.v1.Record
-	(*PushReply)(nil),               // 10: grid.v1.PushReply
-	(*Refusal)(nil),                 // 11: grid.v1.Refusal
-	(*PullRequest)(nil),             // 12: grid.v1.PullRequest
-	(*Listing)(nil),                 // 13: grid.v1.Listing
-	(*JobFilter)(nil),               // 14: grid.v1.JobFilter
-	(*PullReply)(nil),               // 15: grid.v1.PullReply
-	(*ExchangeRequest)(nil),         // 16: grid.v1.ExchangeRequest
-	(*RunProgress)(nil),             // 17: grid.v1.RunProgress
-	(*AgentMemory)(nil),             // 18: grid.v1.AgentMemory
-	(*OutgrownBundle)(nil),          // 19: grid.v1.OutgrownBundle
-	(*FailureSample)(nil),           // 20: grid.v1.FailureSample
-	(*Run)(nil),                     // 21: grid.v1.Run
-	(*ExchangeReply)(nil),           // 22: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),          // 23: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),            // 24: grid.v1.NotesRequest
-	(*NotesReply)(nil),              // 25: grid.v1.NotesReply
-	(*RunLog)(nil),                  // 26: grid.v1.RunLog
-	(*AgentCapacity)(nil),           // 27: grid.v1.AgentCapacity
-	(*TimedUnit)(nil),               // 28: grid.v1.TimedUnit
-	(*TimedRun)(nil),                // 29: grid.v1.TimedRun
-	(*Lease)(nil),                   // 30: grid.v1.Lease
-	(*SummaryRequest)(nil),          // 31: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),            // 32: grid.v1.SummaryReply
-	(*UnfinishedUnit)(nil),          // 33: grid.v1.UnfinishedUnit
-	(*ShardTally)(nil),              // 34: grid.v1.ShardTally
-	(*RunTimes)(nil),                // 35: grid.v1.RunTimes
-	(*UnitTime)(nil),                // 36: grid.v1.UnitTime
-	(*LentUnit)(nil),                // 37: grid.v1.LentUnit
-	(*HourlySpend)(nil),             // 38: grid.v1.HourlySpend
-	(*Spend)(nil),                   // 39: grid.v1.Spend
-	(*BlobCounts)(nil),              // 40: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),         // 41: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),           // 42: grid.v1.FailuresReply
-	(*FailedUnit)(nil),              // 43: grid.v1.FailedUnit
-	(*AnnounceDownloadRequest)(nil), // 44: grid.v1.AnnounceDownloadRequest
-	(*AnnounceDownloadReply)(nil),   // 45: grid.v1.AnnounceDownloadReply
-	(*GetRequest)(nil),              // 46: grid.v1.GetRequest
-	(*GetReply)(nil),                // 47: grid.v1.GetReply
-	(*HaveRequest)(nil),             // 48: grid.v1.HaveRequest
-	(*HaveReply)(nil),               // 49: grid.v1.HaveReply
-	(*PutRequest)(nil),              // 50: grid.v1.PutRequest
-	(*PutHeader)(nil),               // 51: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),          // 52: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),            // 53: grid.v1.ReleaseReply
-	(*PutReply)(nil),                // 54: grid.v1.PutReply
-	(*PutProgressRequest)(nil),      // 55: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),        // 56: grid.v1.PutProgressReply
-	(*ListRequest)(nil),             // 57: grid.v1.ListRequest
-	(*ListReply)(nil),               // 58: grid.v1.ListReply
-	(*Member)(nil),                  // 59: grid.v1.Member
-	(*DialBackRequest)(nil),         // 60: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),           // 61: grid.v1.DialBackReply
-	(*RevocationList)(nil),          // 62: grid.v1.RevocationList
-	(*Revocations)(nil),             // 63: grid.v1.Revocations
-	(*Revocation)(nil),              // 64: grid.v1.Revocation
-	(*InspectRequest)(nil),          // 65: grid.v1.InspectRequest
-	(*InspectReply)(nil),            // 66: grid.v1.InspectReply
-	(*NodeMeta)(nil),                // 67: grid.v1.NodeMeta
-	(*Wake)(nil),                    // 68: grid.v1.Wake
-	(*Envelope)(nil),                // 69: grid.v1.Envelope
-	(*Chain)(nil),                   // 70: grid.v1.Chain
-	(*Failure)(nil),                 // 71: grid.v1.Failure
-	(*Blob)(nil),                    // 72: grid.v1.Blob
+	(Compression)(0),                // 2: grid.v1.Compression
+	(BlobKind)(0),                   // 3: grid.v1.BlobKind
+	(Role)(0),                       // 4: grid.v1.Role
+	(Class)(0),                      // 5: grid.v1.Class
+	(*Scope)(nil),                   // 6: grid.v1.Scope
+	(*SyncRequest)(nil),             // 7: grid.v1.SyncRequest
+	(*SyncReply)(nil),               // 8: grid.v1.SyncReply
+	(*PushRequest)(nil),             // 9: grid.v1.PushRequest
+	(*Record)(nil),                  // 10: grid.v1.Record
+	(*PushReply)(nil),               // 11: grid.v1.PushReply
+	(*Refusal)(nil),                 // 12: grid.v1.Refusal
+	(*PullRequest)(nil),             // 13: grid.v1.PullRequest
+	(*Listing)(nil),                 // 14: grid.v1.Listing
+	(*JobFilter)(nil),               // 15: grid.v1.JobFilter
+	(*PullReply)(nil),               // 16: grid.v1.PullReply
+	(*ExchangeRequest)(nil),         // 17: grid.v1.ExchangeRequest
+	(*RunProgress)(nil),             // 18: grid.v1.RunProgress
+	(*AgentMemory)(nil),             // 19: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),          // 20: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),           // 21: grid.v1.FailureSample
+	(*Run)(nil),                     // 22: grid.v1.Run
+	(*ExchangeReply)(nil),           // 23: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),          // 24: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),            // 25: grid.v1.NotesRequest
+	(*NotesReply)(nil),              // 26: grid.v1.NotesReply
+	(*RunLog)(nil),                  // 27: grid.v1.RunLog
+	(*AgentCapacity)(nil),           // 28: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),               // 29: grid.v1.TimedUnit
+	(*TimedRun)(nil),                // 30: grid.v1.TimedRun
+	(*Lease)(nil),                   // 31: grid.v1.Lease
+	(*SummaryRequest)(nil),          // 32: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),            // 33: grid.v1.SummaryReply
+	(*UnfinishedUnit)(nil),          // 34: grid.v1.UnfinishedUnit
+	(*ShardTally)(nil),              // 35: grid.v1.ShardTally
+	(*RunTimes)(nil),                // 36: grid.v1.RunTimes
+	(*UnitTime)(nil),                // 37: grid.v1.UnitTime
+	(*LentUnit)(nil),                // 38: grid.v1.LentUnit
+	(*HourlySpend)(nil),             // 39: grid.v1.HourlySpend
+	(*Spend)(nil),                   // 40: grid.v1.Spend
+	(*BlobCounts)(nil),              // 41: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),         // 42: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),           // 43: grid.v1.FailuresReply
+	(*FailedUnit)(nil),              // 44: grid.v1.FailedUnit
+	(*AnnounceDownloadRequest)(nil), // 45: grid.v1.AnnounceDownloadRequest
+	(*AnnounceDownloadReply)(nil),   // 46: grid.v1.AnnounceDownloadReply
+	(*GetRequest)(nil),              // 47: grid.v1.GetRequest
+	(*GetReply)(nil),                // 48: grid.v1.GetReply
+	(*HaveRequest)(nil),             // 49: grid.v1.HaveRequest
+	(*HaveReply)(nil),               // 50: grid.v1.HaveReply
+	(*PutRequest)(nil),              // 51: grid.v1.PutRequest
+	(*PutHeader)(nil),               // 52: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),          // 53: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),            // 54: grid.v1.ReleaseReply
+	(*PutReply)(nil),                // 55: grid.v1.PutReply
+	(*PutProgressRequest)(nil),      // 56: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),        // 57: grid.v1.PutProgressReply
+	(*ListRequest)(nil),             // 58: grid.v1.ListRequest
+	(*ListReply)(nil),               // 59: grid.v1.ListReply
+	(*Member)(nil),                  // 60: grid.v1.Member
+	(*DialBackRequest)(nil),         // 61: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),           // 62: grid.v1.DialBackReply
+	(*RevocationList)(nil),          // 63: grid.v1.RevocationList
+	(*Revocations)(nil),             // 64: grid.v1.Revocations
+	(*Revocation)(nil),              // 65: grid.v1.Revocation
+	(*InspectRequest)(nil),          // 66: grid.v1.InspectRequest
+	(*InspectReply)(nil),            // 67: grid.v1.InspectReply
+	(*NodeMeta)(nil),                // 68: grid.v1.NodeMeta
+	(*Wake)(nil),                    // 69: grid.v1.Wake
+	(*Envelope)(nil),                // 70: grid.v1.Envelope
+	(*Chain)(nil),                   // 71: grid.v1.Chain
+	(*Failure)(nil),                 // 72: grid.v1.Failure
+	(*Blob)(nil),                    // 73: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
-	5,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
-	9,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	5,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	69, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	70, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	69, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
-	11, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
-	5,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
-	13, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
-	14, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
-	9,  // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
-	5,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	21, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
-	9,  // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	20, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	18, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
-	26, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	17, // 17: grid.v1.ExchangeRequest.progress:type_name -> grid.v1.RunProgress
-	19, // 18: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	71, // 19: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	21, // 20: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	21, // 21: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	9,  // 22: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	21, // 23: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	6,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
+	10, // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
+	6,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
+	70, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	71, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	70, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	12, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
+	6,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
+	14, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
+	15, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
+	10, // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
+	6,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
+	22, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	10, // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
+	21, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	19, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	27, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	18, // 17: grid.v1.ExchangeRequest.progress:type_name -> grid.v1.RunProgress
+	20, // 18: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	72, // 19: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	22, // 20: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	22, // 21: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	10, // 22: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	22, // 23: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
 	0,  // 24: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	19, // 25: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	20, // 25: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
 	0,  // 26: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	5,  // 27: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	9,  // 28: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	30, // 29: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	26, // 30: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	28, // 31: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	19, // 32: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
-	27, // 33: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
-	29, // 34: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	21, // 35: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	5,  // 36: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	38, // 37: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	40, // 38: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	37, // 39: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	23, // 40: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	20, // 41: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	35, // 42: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	34, // 43: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
-	33, // 44: grid.v1.SummaryReply.unfinished_units:type_name -> grid.v1.UnfinishedUnit
+	6,  // 27: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	10, // 28: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	31, // 29: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	27, // 30: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	29, // 31: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	20, // 32: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	28, // 33: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	30, // 34: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	22, // 35: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	6,  // 36: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	39, // 37: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	41, // 38: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	38, // 39: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	24, // 40: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	21, // 41: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	36, // 42: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	35, // 43: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
+	34, // 44: grid.v1.SummaryReply.unfinished_units:type_name -> grid.v1.UnfinishedUnit
 	1,  // 45: grid.v1.UnfinishedUnit.state:type_name -> grid.v1.UnitState
-	38, // 46: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
-	36, // 47: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	36, // 48: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	36, // 49: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	39, // 50: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	5,  // 51: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	43, // 52: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	71, // 53: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	72, // 54: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	72, // 55: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	51, // 56: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	72, // 57: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	2,  // 58: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	69, // 59: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	59, // 60: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	3,  // 61: grid.v1.Member.role:type_name -> grid.v1.Role
-	4,  // 62: grid.v1.Member.class:type_name -> grid.v1.Class
-	64, // 63: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	3,  // 64: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	4,  // 65: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	6,  // 66: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	8,  // 67: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	12, // 68: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	16, // 69: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	31, // 70: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	41, // 71: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	24, // 72: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	46, // 73: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	48, // 74: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	50, // 75: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	55, // 76: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	52, // 77: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	44, // 78: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
-	57, // 79: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	60, // 80: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	62, // 81: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	65, // 82: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	7,  // 83: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	10, // 84: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	15, // 85: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	22, // 86: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	32, // 87: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	42, // 88: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	25, // 89: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	47, // 90: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	49, // 91: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	54, // 92: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	56, // 93: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	53, // 94: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	45, // 95: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
-	58, // 96: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	61, // 97: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	62, // 98: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	66, // 99: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	83, // [83:100] is the sub-list for method output_type
-	66, // [66:83] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	39, // 46: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
+	37, // 47: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	37, // 48: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	37, // 49: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	40, // 50: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	6,  // 51: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	44, // 52: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	72, // 53: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	73, // 54: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	73, // 55: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	2,  // 56: grid.v1.GetRequest.compression:type_name -> grid.v1.Compression
+	52, // 57: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	73, // 58: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	3,  // 59: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	70, // 60: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	60, // 61: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	4,  // 62: grid.v1.Member.role:type_name -> grid.v1.Role
+	5,  // 63: grid.v1.Member.class:type_name -> grid.v1.Class
+	65, // 64: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	4,  // 65: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	5,  // 66: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	7,  // 67: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	9,  // 68: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	13, // 69: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	17, // 70: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	32, // 71: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	42, // 72: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	25, // 73: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	47, // 74: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	49, // 75: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	51, // 76: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	56, // 77: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	53, // 78: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	45, // 79: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
+	58, // 80: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	61, // 81: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	63, // 82: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	66, // 83: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	8,  // 84: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	11, // 85: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	16, // 86: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	23, // 87: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	33, // 88: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	43, // 89: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	26, // 90: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	48, // 91: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	50, // 92: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	55, // 93: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	57, // 94: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	54, // 95: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	46, // 96: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
+	59, // 97: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	62, // 98: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	63, // 99: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	67, // 100: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	84, // [84:101] is the sub-list for method output_type
+	67, // [67:84] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -5661,7 +5748,7 @@ func file_grid_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
-			NumEnums:      5,
+			NumEnums:      6,
 			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   5,

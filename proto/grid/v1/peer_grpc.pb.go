@@ -463,7 +463,8 @@ const (
 type BlobsClient interface {
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetReply], error)
 	Have(ctx context.Context, in *HaveRequest, opts ...grpc.CallOption) (*HaveReply, error)
-	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified.
+	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified. Before it reads the bytes, the
+	// receiver sends the name of a Compression as the metadata "idlegrid-compression". Older peers do not.
 	Put(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PutRequest, PutReply], error)
 	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
 	// and a forwarded Put has no bytes. Older peers do not implement it.
@@ -562,7 +563,8 @@ func (c *blobsClient) Announce(ctx context.Context, in *AnnounceDownloadRequest,
 type BlobsServer interface {
 	Get(*GetRequest, grpc.ServerStreamingServer[GetReply]) error
 	Have(context.Context, *HaveRequest) (*HaveReply, error)
-	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified.
+	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified. Before it reads the bytes, the
+	// receiver sends the name of a Compression as the metadata "idlegrid-compression". Older peers do not.
 	Put(grpc.ClientStreamingServer[PutRequest, PutReply]) error
 	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
 	// and a forwarded Put has no bytes. Older peers do not implement it.

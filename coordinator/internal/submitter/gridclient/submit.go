@@ -222,13 +222,13 @@ func (g *Client) upload(ctx context.Context, to blobs.Peer, job jobs.JobID, miss
 	}
 	_, err = batch.Transfer(ctx, list, func(ctx context.Context, b jobs.Blob) error {
 		return g.retryBusy(ctx, peer.Coordinator, uploadBusyTimeout, func() error {
-			return files[b].send(ctx, to, job, b, transfers[b].restart())
+			return g.uploadSource(ctx, files[b], to, job, b, transfers[b].restart())
 		})
 	})
 	return err
 }
 
-func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.Blob, sent io.Writer) error {
+func (g *Client) uploadSource(ctx context.Context, s Source, to blobs.Peer, job jobs.JobID, b jobs.Blob, sent io.Writer) error {
 	open := s.OpenUnverified
 	if open == nil {
 		open = s.Open
@@ -237,7 +237,7 @@ func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.
 	if err != nil {
 		return err
 	}
-	_, err = blobs.Send(ctx, to, job, b, io.TeeReader(r, sent))
+	_, err = g.transfers.Send(ctx, to, job, b, io.TeeReader(r, sent))
 	if jobs.KindOf(err) == jobs.Corrupt {
 		err = cmp.Or(s.verify(), err)
 	}

@@ -1,0 +1,269 @@
+package blobs_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// table returns CSV that shrinks to less than a fifth.
+func table(seed uint64, size int) (text []byte) {
+	for row, random := 0, rand.New(rand.NewPCG(seed, 0)); len(text) < size; row++ {
+		text = fmt.Appendf(text, "2026-01-%02d,north branch,%d,%d,paid\n", 1+row/9000%28, random.IntN(1e9), random.IntN(9000))
+	}
+	return text[:size]
+}
+
+// directions are the two kinds of transfer between a client and a peer. Each moves new data, and checks that it has arrived.
+var directions = map[string]func(t *testing.T, self, other *node, c *blobs.Client, data []byte){
+	"download": func(t *testing.T, self, other *node, c *blobs.Client, data []byte) {
+		t.Helper()
+		b := blobstest.Put(t, other.store, job, data)
+		if err := c.Fetch(t.Context(), blobs.For(job), b, members(other)); err != nil || !self.store.Has(b.Digest) {
+			t.Errorf("the download failed: %v", err)
+		}
+	},
+	"upload": func(t *testing.T, self, other *node, c *blobs.Client, data []byte) {
+		t.Helper()
+		b := blobstest.Put(t, self.store, job, data)
+		if _, err := c.Replicate(t.Context(), blobs.For(job), b, members(other), 1); err != nil || !other.store.Has(b.Digest) {
+			t.Errorf("the upload failed: %v", err)
+		}
+	},
+}
+
+func TestOnlySlowLinksAndLimitsGetCompression(t *testing.T) {
+	const size, mib, unlimited = 8 << 20, 1 << 20, 1 << 40
+	text := table(1, size)
+	for name, test := range map[string]struct {
+		data                 []byte
+		link                 int
+		ownLimit, otherLimit int64
+		least, most          float64 // share of the data's size that crosses the link
+	}{
+		"a slow link":               {text, 5 * mib, unlimited, unlimited, 0.15, 0.33},
+		"a very slow link":          {text, 8 << 10, unlimited, unlimited, 0.15, 0.33},
+		"a fast link":               {text, 100 * mib, unlimited, unlimited, 1, 1.01},
+		"the client has a limit":    {text, 100 * mib, 8 * mib, unlimited, 0.15, 0.33},
+		"the other end has a limit": {text, 100 * mib, unlimited, 8 * mib, 0.15, 0.33},
+		"both have a high limit":    {text, 100 * mib, 64 * mib, 64 * mib, 1, 1.01},
+		"random bytes":              {randomBytes(1, size), 5 * mib, unlimited, unlimited, 1, 1.01},
+	} {
+		for direction, transfer := range directions {
+			t.Run(name+"/"+direction, func(t *testing.T) {
+				inBubble(t, func(t *testing.T, n *network) {
+					other := n.honest("other")
+					self, c := n.client(0)
+					n.limitLink(test.link)
+					self.throttle.Set(test.ownLimit, unlimited)
+					other.throttle.Set(test.otherLimit, unlimited)
+					transfer(t, self, other, c, test.data)
+					if share := float64(n.bytes.Load()) / size; share < test.least || share > test.most {
+						t.Errorf("%.3f of the size crossed the link", share)
+					}
+				})
+			})
+		}
+	}
+}
+
+// On the faster link, each transfer is slow, but the link is not.
+func TestTransfersToOnePeerShareTheDecision(t *testing.T) {
+	const transfers, each, size = 4, 8, 500 << 10
+	for link, wantCompressed := range map[int]bool{60 << 20: false, 2 << 20: true} {
+		for direction, transfer := range directions {
+			t.Run(fmt.Sprint(direction, "/", link), func(t *testing.T) {
+				inBubble(t, func(t *testing.T, n *network) {
+					other := n.honest("other")
+					self, c := n.client(0)
+					n.limitLink(link)
+					var group sync.WaitGroup
+					for i := range uint64(transfers) {
+						group.Go(func() {
+							for j := range uint64(each) {
+								transfer(t, self, other, c, table(i*each+j, size))
+							}
+						})
+					}
+					group.Wait()
+					if share := float64(n.bytes.Load()) / (transfers * each * size); wantCompressed && share > 0.36 || !wantCompressed && share < 0.95 {
+						t.Errorf("%.3f of the size crossed the link", share)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestCompressionEndsWhenTheLinkBecomesFast(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		other := n.honest("other")
+		self, c := n.client(0)
+		n.limitLink(100 << 10)
+		directions["upload"](t, self, other, c, table(1, 4<<20))
+		n.up.Store(nil)
+		directions["upload"](t, self, other, c, table(2, 40<<20))
+		before := n.bytes.Load()
+		if directions["upload"](t, self, other, c, table(3, 1<<20)); n.bytes.Load()-before < 1<<20 {
+			t.Errorf("1 MiB still takes %d bytes", n.bytes.Load()-before)
+		}
+	})
+}
+
+func TestLimitsCountNetworkBytes(t *testing.T) {
+	const size, limit = 16 << 20, 64 << 10
+	for name, data := range map[string][]byte{"text": table(1, size), "zeros": make([]byte, size)} {
+		for direction, transfer := range directions {
+			for _, limited := range []string{"client", "other"} {
+				t.Run(name+"/"+direction+"/"+limited, func(t *testing.T) {
+					inBubble(t, func(t *testing.T, n *network) {
+						other := n.honest("other")
+						self, c := n.client(0)
+						map[string]*node{"client": self, "other": other}[limited].throttle.Set(limit, 1<<40)
+						began := time.Now()
+						transfer(t, self, other, c, data)
+						// Zeros count an eighth of their size, which bounds the CPU time and keeps them from seeming to stall.
+						// The limit lets one chunk through at once.
+						want := float64(max(n.bytes.Load(), size/8)) / limit
+						if took := time.Since(began).Seconds(); took < 0.98*want-blobs.ChunkSize/limit || took > 1.02*want {
+							t.Errorf("%d bytes took %.0f s, expected %.0f s", n.bytes.Load(), took, want)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// Zeros pass at once. If that made the chunks large, one of random bytes would take longer than the stall rule allows.
+func TestRandomBytesAfterZerosDoNotStall(t *testing.T) {
+	for direction, transfer := range directions {
+		t.Run(direction, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				other := n.honest("other")
+				self, c := n.client(0)
+				n.limitLink(8 << 10)
+				self.throttle.Set(8<<20, 1<<40)
+				transfer(t, self, other, c, slices.Concat(make([]byte, 8<<20), randomBytes(1, 1<<20)))
+				if n.bytes.Load() > 5<<20/4 {
+					t.Errorf("%d bytes crossed the link", n.bytes.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestAnOlderReaderGetsPlainBytes(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p, data := n.honest("other"), table(1, 1<<20)
+		p.throttle.Set(512<<10, 1<<40)
+		b := blobstest.Put(t, p.store, job, data)
+		stream, err := n.raw(p).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:]})
+		var got []byte
+		for err == nil {
+			var reply *gridv1.GetReply
+			reply, err = stream.Recv()
+			got = append(got, reply.GetData()...)
+		}
+		if !errors.Is(err, io.EOF) || !bytes.Equal(got, data) {
+			t.Errorf("got %d plain bytes: %v", len(got), err)
+		}
+	})
+}
+
+func TestAHolderGetsPlainBytesAfterItsDowngrade(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data, isNew, plain := table(1, 1<<20), true, 0
+		holder := n.fake("holder", &fake{put: func(s gridv1.Blobs_PutServer) (_ *gridv1.PutReply, err error) {
+			if isNew {
+				err = s.SendHeader(metadata.Pairs("idlegrid-compression", "COMPRESSION_ALWAYS"))
+			}
+			for plain = 0; err == nil; {
+				var m *gridv1.PutRequest
+				m, err = s.Recv()
+				plain += len(m.GetData())
+			}
+			if !isNew {
+				if err := s.SendHeader(nil); err != nil { // An older peer's header comes with its receipt.
+					return nil, err
+				}
+			}
+			return nil, jobs.Errorf(jobs.Denied, "the test needs no receipt")
+		}})
+		conn, err := n.Conn(holder.Address, holder.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		self, c := n.client(0)
+		self.throttle.Set(8<<20, 1<<40)
+		for i, want := range []struct {
+			isNew       bool
+			least, most int // plain bytes
+			maxDuration time.Duration
+		}{{true, 0, len(data) / 4, time.Second}, {true, 0, 0, time.Second}, {false, len(data), len(data), 3 * time.Second}, {false, len(data), len(data), time.Second}} {
+			isNew = want.isNew
+			began := time.Now()
+			_, err := c.Send(t.Context(), blobs.Peer{Conn: conn, ID: holder.ID}, job, blobstest.BlobOf(data), bytes.NewReader(data))
+			if expectKind(t, err, jobs.Denied); plain < want.least || plain > want.most || time.Since(began) > want.maxDuration {
+				t.Errorf("upload %d had %d plain bytes, and took %v", i, plain, time.Since(began))
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestACompressedDownloadResumes(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		const size, first = 4 << 20, 3<<20 + 7
+		data, good := table(1, size), n.honest("good")
+		b := blobstest.Put(t, good.store, job, data)
+		broken := n.fake("broken", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			return errors.Join(sendsAll(data[:first])(s), jobs.Errorf(jobs.Internal, "it breaks off"))
+		}})
+		self, c := n.client(0)
+		self.throttle.Set(8<<20, 1<<40)
+		err := c.Fetch(t.Context(), blobs.For(job), b, members(broken, good))
+		if rest := n.bytes.Load() - first; err != nil || !self.store.Has(b.Digest) || rest < 0 || rest > (size-first)/2 {
+			t.Errorf("the rest took %d bytes: %v", rest, err)
+		}
+	})
+}
+
+func TestAMalformedChunkIsADamagedTransfer(t *testing.T) {
+	for _, plainFirst := range []int{0, 100_000} {
+		inBubble(t, func(t *testing.T, n *network) {
+			good := n.honest("good")
+			b := blobstest.Put(t, good.store, job, content)
+			damaging := &fake{get: func(s gridv1.Blobs_GetServer) error {
+				return errors.Join(sendsAll(content[:plainFirst])(s), s.Send(&gridv1.GetReply{Zstd: []byte("damaged")}))
+			}}
+			bad := n.fake("bad", damaging)
+			self, c := n.client(0)
+			expectKind(t, c.Fetch(t.Context(), blobs.For(job), b, members(bad)), jobs.Unavailable)
+			if damaging.gets != 1 || c.Health.Strikes(bad.ID) != 1 || self.store.Has(b.Digest) {
+				t.Errorf("the peer was asked %d times, and has %d strikes", damaging.gets, c.Health.Strikes(bad.ID))
+			}
+			if err := c.Fetch(t.Context(), blobs.For(job), b, members(bad, good)); err != nil {
+				t.Error(err)
+			}
+			holder := n.honest("holder")
+			_, err := put(t, n, holder, header(job, b), &gridv1.PutRequest{Data: content[:1+plainFirst]}, &gridv1.PutRequest{Zstd: []byte("damaged")})
+			if expectKind(t, err, jobs.Corrupt); holder.store.Has(b.Digest) {
+				t.Error("the blob was stored")
+			}
+		})
+	}
+}
