@@ -136,9 +136,9 @@ func TestLimitsCountNetworkBytes(t *testing.T) {
 						began := time.Now()
 						transfer(t, self, other, c, data)
 						// Zeros count an eighth of their size, which bounds the CPU time and keeps them from seeming to stall.
-						// The limit lets one chunk through at once.
+						// The limit lets one chunk through at once, and does not count the framing.
 						want := float64(max(n.bytes.Load(), size/8)) / limit
-						if took := time.Since(began).Seconds(); took < 0.98*want-blobs.ChunkSize/limit || took > 1.02*want {
+						if took := time.Since(began).Seconds(); took < 0.93*want-blobs.ChunkSize/limit || took > 1.02*want {
 							t.Errorf("%d bytes took %.0f s, expected %.0f s", n.bytes.Load(), took, want)
 						}
 					})
