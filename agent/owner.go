@@ -102,6 +102,7 @@ func (a *Agent) Harvest() *harvest.Harvest { return a.harvest }
 // apply makes a decision true, and returns when what has to stop has stopped.
 func (a *Agent) apply(d harvest.Decision) error {
 	a.node.Throttle.Set(d.Network, d.Disk)
+	a.node.Throttle.SetHighestNetworkLimit(d.HighestNetwork)
 	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
 	a.updateBlobQuota()
 	defer a.drainIfMetered(d.Metered) // Freezing comes first.

@@ -87,6 +87,8 @@ type Decision struct {
 	Network  int64 // bytes of blobs and bulk records a second, both ways together; likewise
 	Kept     int64 // bytes of blobs that stay here; policy.Unlimited: as many as the agent was given
 
+	HighestNetwork int64 // Network while the owner is away; it depends only on the policy
+
 	Metered   bool // the network is metered and the policy does not allow that, so the agent stores nothing for others
 	FullSpeed bool // units may use the performance cores: the owner is away, and the machine is not on battery
 
@@ -167,6 +169,7 @@ func Decide(in Input, s State) (Decision, State) {
 	} else {
 		d.Why, d.Reason = s.working(in, who, cores, most)
 	}
+	d.HighestNetwork = p.Away.Network
 	d.FullSpeed = !who.here && !in.Seen.Power.Value.Battery
 	d.Until = s.until(in, p, who, rules)
 	if m := in.Seen.Memory; m.Known(in.Now) && !m.None {
@@ -196,7 +199,7 @@ func hasMemoryToSpare(in Input) bool {
 // decideAlone decides for a machine without an owner.
 func decideAlone(in Input, s State) (Decision, State) {
 	d := Decision{Cores: in.Most, Memory: math.MaxInt64, Disk: policy.Unlimited, Network: policy.Unlimited, Kept: policy.Unlimited}
-	d.FullSpeed = true
+	d.FullSpeed, d.HighestNetwork = true, policy.Unlimited
 	pause := pauseRule(in)
 	d.Rules = []Rule{pause}
 	d.Why, d.Reason = fmt.Sprintf("%d cores: this machine has no owner", in.Most), "no owner"

@@ -148,7 +148,8 @@ func TestCallCountsAsPresence(t *testing.T) {
 			in.Seen.Presenting.Value, in.Policy = true, new(p)
 			c.change(in)
 		})
-		if d, _ := Decide(in, s); d.Cores != c.cores || d.Network != c.limits.Network || d.Disk != c.limits.DiskWrite {
+		if d, _ := Decide(in, s); d.Cores != c.cores || d.Network != c.limits.Network || d.Disk != c.limits.DiskWrite ||
+			d.HighestNetwork != in.Policy.Away.Network {
 			t.Errorf("%s: %d cores, network %d, disk %d: %s", name, d.Cores, d.Network, d.Disk, d.Why)
 		}
 	}

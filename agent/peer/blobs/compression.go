@@ -17,8 +17,7 @@ const (
 	// A link's allowance stays between these bounds. The lower one keeps a short pause of a fast link from starting the encoder.
 	maxAllowance = fastLink
 	minAllowance = -fastLink / 4
-	// maxGain is the highest ratio that counts for limits and for the stall rule. Without it, a limit would not bound the CPU time for
-	// very repetitive data, and its transfer would seem to stall.
+	// maxGain is the highest ratio that counts for a network limit, which would otherwise not bound the CPU time for repetitive data.
 	maxGain = 8
 	// compressionHeader is the metadata key under which the receiver of a Put sends the name of its gridv1.Compression.
 	compressionHeader = "idlegrid-compression"
@@ -31,8 +30,12 @@ type chunk struct{ data, zstd []byte }
 
 func (c chunk) wireSize() int { return len(c.data) + len(c.zstd) }
 
-// weight returns the bytes that a chunk with so much content counts for limits, speeds and the stall rule.
+// weight returns the bytes that a chunk with so much content counts for network limits and the link's speed.
 func (c chunk) weight(content int) int { return max(c.wireSize(), content/maxGain) }
+
+// SetHighestNetworkLimit states the highest of the limits among which Set switches. Compression depends on that and not on the current
+// limit, which would show peers whether the owner is present.
+func (t *Throttle) SetHighestNetworkLimit(bytes int64) { t.isAlwaysSlow.Store(bytes < fastLink) }
 
 // wantedCompression returns what this peer asks of its senders. They may not notice its limit, because buffers hide it.
 func (t *Throttle) wantedCompression() gridv1.Compression {
@@ -42,7 +45,7 @@ func (t *Throttle) wantedCompression() gridv1.Compression {
 	return gridv1.Compression_COMPRESSION_IF_SLOW
 }
 
-func (t *Throttle) isSlow() bool { return t.NetworkLimit() > 0 && t.NetworkLimit() < fastLink }
+func (t *Throttle) isSlow() bool { return t != nil && t.isAlwaysSlow.Load() }
 
 // link is the state that the transfers to one peer share. Its allowance is a token bucket of bytes, which fills at the rate fastLink
 // while any of them waits for the network. Every chunk that is sent takes its content's size.
@@ -96,11 +99,14 @@ func shouldCompress(wanted gridv1.Compression, isSlow bool) bool {
 	return wanted == gridv1.Compression_COMPRESSION_ALWAYS || wanted == gridv1.Compression_COMPRESSION_IF_SLOW && isSlow
 }
 
-// deliver sends a chunk, and counts the time as waiting for the link.
-func (r receiver) deliver(c chunk) error {
+// deliver passes a chunk with so much content through the throttle and sends it. The time counts as waiting for the link.
+func (r receiver) deliver(p *pace, c chunk, content int) error {
 	r.link.update(1, 0)
 	defer r.link.update(-1, 0)
-	return r.send(c)
+	if err := wait(p.ctx, p.throttle.networkLimiter(), c.weight(content)); err != nil {
+		return err
+	}
+	return awaitSend(p, r.send, c)
 }
 
 // receiverOfGet returns the caller of a Get.

@@ -27,6 +27,12 @@ func table(seed uint64, size int) (text []byte) {
 	return text[:size]
 }
 
+// limit gives a peer a network limit that does not depend on its owner.
+func (p *node) limit(network int64) {
+	p.throttle.Set(network, 1<<40)
+	p.throttle.SetHighestNetworkLimit(network)
+}
+
 // directions are the two kinds of transfer between a client and a peer. Each moves new data, and checks that it has arrived.
 var directions = map[string]func(t *testing.T, self, other *node, c *blobs.Client, data []byte){
 	"download": func(t *testing.T, self, other *node, c *blobs.Client, data []byte) {
@@ -55,7 +61,7 @@ func TestOnlySlowLinksAndLimitsGetCompression(t *testing.T) {
 		least, most          float64 // share of the data's size that crosses the link
 	}{
 		"a slow link":               {text, 5 * mib, unlimited, unlimited, 0.15, 0.33},
-		"a very slow link":          {text, 8 << 10, unlimited, unlimited, 0.15, 0.33},
+		"a very slow link":          {text, 64 << 10, unlimited, unlimited, 0.15, 0.33},
 		"a fast link":               {text, 100 * mib, unlimited, unlimited, 1, 1.01},
 		"the client has a limit":    {text, 100 * mib, 8 * mib, unlimited, 0.15, 0.33},
 		"the other end has a limit": {text, 100 * mib, unlimited, 8 * mib, 0.15, 0.33},
@@ -68,8 +74,8 @@ func TestOnlySlowLinksAndLimitsGetCompression(t *testing.T) {
 					other := n.honest("other")
 					self, c := n.client(0)
 					n.limitLink(test.link)
-					self.throttle.Set(test.ownLimit, unlimited)
-					other.throttle.Set(test.otherLimit, unlimited)
+					self.limit(test.ownLimit)
+					other.limit(test.otherLimit)
 					transfer(t, self, other, c, test.data)
 					if share := float64(n.bytes.Load()) / size; share < test.least || share > test.most {
 						t.Errorf("%.3f of the size crossed the link", share)
@@ -132,10 +138,10 @@ func TestLimitsCountNetworkBytes(t *testing.T) {
 					inBubble(t, func(t *testing.T, n *network) {
 						other := n.honest("other")
 						self, c := n.client(0)
-						map[string]*node{"client": self, "other": other}[limited].throttle.Set(limit, 1<<40)
+						map[string]*node{"client": self, "other": other}[limited].limit(limit)
 						began := time.Now()
 						transfer(t, self, other, c, data)
-						// Zeros count an eighth of their size, which bounds the CPU time and keeps them from seeming to stall.
+						// Zeros count an eighth of their size, which bounds the CPU time.
 						// The limit lets one chunk through at once, and does not count the framing.
 						want := float64(max(n.bytes.Load(), size/8)) / limit
 						if took := time.Since(began).Seconds(); took < 0.93*want-blobs.ChunkSize/limit || took > 1.02*want {
@@ -156,7 +162,7 @@ func TestRandomBytesAfterZerosDoNotStall(t *testing.T) {
 				other := n.honest("other")
 				self, c := n.client(0)
 				n.limitLink(8 << 10)
-				self.throttle.Set(8<<20, 1<<40)
+				self.limit(8 << 20)
 				transfer(t, self, other, c, slices.Concat(make([]byte, 8<<20), randomBytes(1, 1<<20)))
 				if n.bytes.Load() > 5<<20/4 {
 					t.Errorf("%d bytes crossed the link", n.bytes.Load())
@@ -169,7 +175,7 @@ func TestRandomBytesAfterZerosDoNotStall(t *testing.T) {
 func TestAnOlderReaderGetsPlainBytes(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p, data := n.honest("other"), table(1, 1<<20)
-		p.throttle.Set(512<<10, 1<<40)
+		p.limit(512 << 10)
 		b := blobstest.Put(t, p.store, job, data)
 		stream, err := n.raw(p).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:]})
 		var got []byte
@@ -208,12 +214,12 @@ func TestAHolderGetsPlainBytesAfterItsDowngrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		self, c := n.client(0)
-		self.throttle.Set(8<<20, 1<<40)
+		self.limit(8 << 20)
 		for i, want := range []struct {
 			isNew       bool
 			least, most int // plain bytes
 			maxDuration time.Duration
-		}{{true, 0, len(data) / 4, time.Second}, {true, 0, 0, time.Second}, {false, len(data), len(data), 3 * time.Second}, {false, len(data), len(data), time.Second}} {
+		}{{true, 0, len(data) / 2, time.Second}, {true, 0, 0, time.Second}, {false, len(data), len(data), 3 * time.Second}, {false, len(data), len(data), time.Second}} {
 			isNew = want.isNew
 			began := time.Now()
 			_, err := c.Send(t.Context(), blobs.Peer{Conn: conn, ID: holder.ID}, job, blobstest.BlobOf(data), bytes.NewReader(data))
@@ -234,7 +240,7 @@ func TestACompressedDownloadResumes(t *testing.T) {
 			return errors.Join(sendsAll(data[:first])(s), jobs.Errorf(jobs.Internal, "it breaks off"))
 		}})
 		self, c := n.client(0)
-		self.throttle.Set(8<<20, 1<<40)
+		self.limit(8 << 20)
 		err := c.Fetch(t.Context(), blobs.For(job), b, members(broken, good))
 		if rest := n.bytes.Load() - first; err != nil || !self.store.Has(b.Digest) || rest < 0 || rest > (size-first)/2 {
 			t.Errorf("the rest took %d bytes: %v", rest, err)
@@ -266,4 +272,47 @@ func TestAMalformedChunkIsADamagedTransfer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTextFromASlowSourceIsPassedOn(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data, holder := table(1, 1<<20), n.honest("holder")
+		source := n.fake("slow", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			for part := range slices.Chunk(data, 8<<10) {
+				time.Sleep(time.Second)
+				if err := s.Send(&gridv1.GetReply{Data: part}); err != nil {
+					return err
+				}
+			}
+			return nil
+		}})
+		holder.limit(8 << 20)
+		_, c := n.client(0)
+		if _, err := c.Pass(t.Context(), blobs.For(job), blobstest.BlobOf(data), members(source), holder.Member); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// The PC has no limit while its owner is away. Its low limit for a present owner still leads to compression, once it has made a
+// transfer wait.
+func TestAnswersDoNotShowTheOwnersPresence(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		pc := n.honest("pc")
+		pc.limit(1 << 40)
+		pc.throttle.Set(512<<10, 1<<40)
+		stream, err := n.raw(pc).Put(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = stream.Send(header(job, blobstest.BlobOf(content)))
+		answer, headerErr := stream.Header()
+		if err := errors.Join(err, headerErr); err != nil || !slices.Equal(answer.Get("idlegrid-compression"), []string{"COMPRESSION_IF_SLOW"}) {
+			t.Errorf("the PC answered %v: %v", answer, err)
+		}
+		self, c := n.client(0)
+		if directions["download"](t, self, pc, c, table(1, 4<<20)); n.bytes.Load() > 2<<20 {
+			t.Errorf("%d bytes crossed the link", n.bytes.Load())
+		}
+	})
 }

@@ -47,13 +47,13 @@
 // # Compression
 //
 // A sender compresses each chunk separately with Zstandard, if the link is slower than 32 MiB/s (fastLink) and the chunk shrinks. It knows
-// that the link is slow if either end has such a network limit. Otherwise, each second in which its transfers to a peer wait for the
-// network lets it compress the next 32 MiB for that peer. A fast link never builds up that allowance, and an encoder that holds up a link
-// uses it up. A slow link needs about a quarter of a second to show. The receiver states in each transfer whether it reads compressed
-// chunks, so an older peer gets none.
+// that the link is slow if either end has such a network limit even while its owner is away. Otherwise, each second in which its transfers
+// to a peer wait for the network lets it compress the next 32 MiB for that peer. A fast link builds up no such allowance, and an encoder
+// that holds up a link uses it up. A slow link needs up to a quarter of a second to show. Blobs below 64 KiB often stay plain, because
+// buffers take them without waiting. The receiver states in each transfer whether it reads compressed chunks, so an older peer gets none.
 //
-// Limits and the stall rule count a chunk's size on the network, but at least an eighth of its content (maxGain). At the default limit of
-// a PC in use, a sender therefore compresses at most 4 MiB/s. Offsets, digests and receipts refer to the content.
+// A network limit counts a chunk's size on the network, but at least an eighth of its content (maxGain). At the default limit of a PC in
+// use, a sender therefore compresses at most 4 MiB/s. Offsets, digests, receipts and the stall rule refer to the content.
 //
 // # Downloads in a subnet
 //

@@ -35,9 +35,9 @@ type source struct {
 	offset int64 // in the blob, of the next byte of the stream
 	close  func()
 
-	// The stream's weight, its content and the meter's waiting time, as far as speed has counted them.
-	judgedWeight, judgedContent int64
-	judgedWait                  time.Duration
+	// The stream's bytes and the meter's waiting time, as far as speed has counted them.
+	judgedBytes int64
+	judgedWait  time.Duration
 }
 
 // openSource sends the request of an attempt, and waits for the first message.
@@ -111,9 +111,9 @@ func (g *getStream) next(buffer []byte) (_ chunk, err error) {
 
 // speed measures how fast a member sends, over one stream or several in a row. The time that this end takes does not count.
 type speed struct {
-	member          jobs.AgentID
-	weight, content int64         // of the chunks since it was last judged
-	waited          time.Duration // for these
+	member jobs.AgentID
+	moved  int64         // since it was last judged
+	waited time.Duration // for these
 }
 
 // isSlow counts what a source has sent since the last call, and reports whether other peers are worth asking. elapsed is the age
@@ -122,14 +122,14 @@ func (v *speed) isSlow(s *source, size int64, elapsed time.Duration) bool {
 	if v.member != s.member.ID {
 		*v = speed{member: s.member.ID}
 	}
-	weight, content, waited := s.in.pace.moved.Load(), s.in.content, time.Duration(s.in.pace.meter.net.Load())
-	v.weight, v.content, v.waited = v.weight+weight-s.judgedWeight, v.content+content-s.judgedContent, v.waited+waited-s.judgedWait
-	s.judgedWeight, s.judgedContent, s.judgedWait = weight, content, waited
+	moved, waited := s.in.pace.moved.Load(), time.Duration(s.in.pace.meter.net.Load())
+	v.moved, v.waited = v.moved+moved-s.judgedBytes, v.waited+waited-s.judgedWait
+	s.judgedBytes, s.judgedWait = moved, waited
 	if v.waited < judgeEvery || len(s.in.rest) > 0 {
 		return false
 	}
-	rate := float64(v.content) / v.waited.Seconds()
-	isStalling := v.weight < minProgress/2 // The stall rule ends that, and does not ask the peer again.
-	*v = speed{member: v.member}
+	rate := float64(v.moved) / v.waited.Seconds()
+	isStalling := v.moved < minProgress/2 // The stall rule ends that, and does not ask the peer again.
+	v.moved, v.waited = 0, 0
 	return !isStalling && rate < fairRate && float64(size-s.offset)/rate > worthLeaving*elapsed.Seconds()
 }

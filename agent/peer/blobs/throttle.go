@@ -24,6 +24,7 @@ type Throttle struct {
 	network, disk atomic.Pointer[rate.Limiter] // nil: no bound
 	written       atomic.Int64
 	speed         linkSpeed
+	isAlwaysSlow  atomic.Bool // even the highest network limit is below fastLink
 }
 
 // Written returns how many bytes of blobs were given to the disk so far.

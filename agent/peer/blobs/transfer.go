@@ -14,7 +14,7 @@ import (
 
 // One rule ends a transfer: it has stalled when it has waited maxStall for the other end, and less than minProgress bytes have
 // moved meanwhile. The minimum keeps a peer from holding a place with a byte now and then. The time covers connecting and the
-// receiver's fsync.
+// receiver's fsync. A compressed chunk counts with its content, or else compression would end a transfer whose source is slow.
 const (
 	maxStall    = 20 * time.Second
 	minProgress = 32 << 10
@@ -34,7 +34,7 @@ var errStalled = jobs.Errorf(jobs.Unavailable, "the transfer has stalled")
 
 // meter measures the receiving end of a transfer.
 type meter struct {
-	received atomic.Int64 // the weight of the chunks that have passed the throttle
+	received atomic.Int64 // bytes of the blob that have passed the throttle
 	net      atomic.Int64 // nanoseconds spent waiting for the stream
 }
 
@@ -47,7 +47,8 @@ type pace struct {
 	meter    *meter
 	began    time.Time    // zero unless this end began the transfer
 	steps    chan func()  // nil until the first
-	moved    atomic.Int64 // the weight of the chunks that this end has sent or received
+	moved    atomic.Int64 // bytes of the blob that this end has sent or received
+	weight   int64        // of their chunks
 
 	mu       sync.Mutex // guards the fields below
 	credit   int64      // bytes since the stall timeout last restarted
@@ -66,10 +67,11 @@ func newCallerPace(ctx context.Context, t *Throttle) *pace {
 	return p
 }
 
-// count adds a message to p.moved.
-func (p *pace) count(bytes int) {
-	if moved := p.moved.Add(int64(bytes)); !p.began.IsZero() && p.throttle != nil {
-		p.throttle.speed.measure(moved, time.Since(p.began))
+// count adds a chunk that holds so many bytes of the blob.
+func (p *pace) count(c chunk, content int) {
+	p.moved.Add(int64(content))
+	if p.weight += int64(c.weight(content)); !p.began.IsZero() && p.throttle != nil {
+		p.throttle.speed.measure(p.weight, time.Since(p.began))
 	}
 }
 
@@ -162,11 +164,10 @@ func isEnd(err error) bool { return err == io.EOF } //nolint:errorlint // See ab
 type incoming struct {
 	pace *pace
 	// next blocks on the stream, and returns io.EOF after the last message. It may put the chunk into buffer.
-	next    func(buffer []byte) (chunk, error)
-	buffer  *[chunkSize]byte // from buffers; nil before the first message
-	rest    []byte
-	content int64 // bytes of the blob that have arrived
-	err     error // why the stream ended, io.EOF included
+	next   func(buffer []byte) (chunk, error)
+	buffer *[chunkSize]byte // from buffers; nil before the first message
+	rest   []byte
+	err    error // why the stream ended, io.EOF included
 }
 
 // Read implements io.Reader.
@@ -205,17 +206,16 @@ func (r *incoming) receive() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.content += int64(len(data))
-	weight := c.weight(len(data))
-	p.count(weight)
-	for left := weight; left > 0; {
-		n := min(left, p.throttle.turnSize())
-		if err := wait(p.ctx, p.throttle.networkLimiter(), n); err != nil {
+	p.count(c, len(data))
+	for weight, content := int64(c.weight(len(data))), int64(len(data)); weight > 0; {
+		turn := min(weight, int64(p.throttle.turnSize()))
+		if err := wait(p.ctx, p.throttle.networkLimiter(), int(turn)); err != nil {
 			return nil, err
 		}
-		p.meter.received.Add(int64(n))
-		p.advance(int64(n))
-		left -= n
+		passed := content * turn / weight
+		p.meter.received.Add(passed)
+		p.advance(passed)
+		weight, content = weight-turn, content-passed
 	}
 	return data, nil
 }
@@ -239,9 +239,9 @@ func (r *incoming) decode(c chunk) ([]byte, error) {
 func sendChunks(p *pace, r io.Reader, size int64, to receiver) error {
 	whole := buffers.Get().(*[chunkSize]byte)
 	var onWire int64
-	for next, left := firstChunk, size; left > 0; {
+	for next := firstChunk; p.moved.Load() < size; {
 		began := time.Now()
-		data := whole[:min(left, int64(min(next, p.throttle.turnSize())))]
+		data := whole[:min(size-p.moved.Load(), int64(min(next, p.throttle.turnSize())))]
 		_, err := io.ReadFull(r, data)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
@@ -253,16 +253,12 @@ func sendChunks(p *pace, r io.Reader, size int64, to receiver) error {
 		if err != nil {
 			return err
 		}
-		weight := c.weight(len(data))
-		if err := wait(p.ctx, p.throttle.networkLimiter(), weight); err != nil {
+		if err := to.deliver(p, c, len(data)); err != nil {
 			return err
 		}
-		if err := awaitSend(p, to.deliver, c); err != nil {
-			return err
-		}
-		p.count(weight)
-		p.advance(int64(weight))
-		left, onWire = left-int64(len(data)), onWire+int64(c.wireSize())
+		p.count(c, len(data))
+		p.advance(int64(len(data)))
+		onWire += int64(c.wireSize())
 		// The next chunk may not shrink, so one that has shrunk to almost nothing must not make it large.
 		next = nextChunk(min(len(data), maxGain*c.wireSize()), time.Since(began), onWire)
 	}

@@ -55,8 +55,8 @@ func (e *chunkEncoder) compress(data []byte) (_ chunk, err error) {
 	return chunk{zstd: data[:copy(data, e.output)]}, nil
 }
 
-// decompress decodes a compressed chunk into buffer. A chunk that is not smaller than its content is malformed too, because
-// padding would count as progress, and could keep a transfer open almost forever.
+// decompress decodes a compressed chunk into buffer. A chunk that is not smaller than its content is malformed too, so that
+// a transfer never takes more bytes than a plain one.
 func decompress(compressed []byte, buffer *[chunkSize]byte) ([]byte, error) {
 	d, err := decoder()
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -351,6 +352,7 @@ func TestI16LargeBlobsByDay(t *testing.T) {
 	inOffice(t, 6, [2]int{10, 0}, func(o *office) {
 		small := []byte("small")
 		o.data = make([]byte, 80<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(o.data) // It never fails. Zeros would be compressed.
 		o.blob = jobs.Blob{Digest: jobs.DigestOf(o.data), Size: int64(len(o.data))}
 		job, offer := o.pool.job(func(m *manifest.Manifest) {
 			m.Program, m.Stdin = jobs.Blob{Digest: jobs.DigestOf(small), Size: int64(len(small))}, o.blob

@@ -92,11 +92,13 @@ func unmarshalChunk(encoded mem.BufferSlice, v any) (ok bool) {
 	switch m := v.(type) {
 	case *gridv1.GetReply:
 		if data, zstd, ok = onlyChunk(encoded, getReplyData, m.GetData()); ok {
-			*m = gridv1.GetReply{Data: data, Zstd: zstd}
+			m.Reset()
+			m.Data, m.Zstd = data, zstd
 		}
 	case *gridv1.PutRequest:
 		if data, zstd, ok = onlyChunk(encoded, putRequestData, m.GetData()); ok {
-			*m = gridv1.PutRequest{Data: data, Zstd: zstd}
+			m.Reset()
+			m.Data, m.Zstd = data, zstd
 		}
 	}
 	return ok

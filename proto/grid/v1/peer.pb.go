@@ -132,7 +132,7 @@ const (
 	// The receiver cannot read compressed chunks.
 	Compression_COMPRESSION_UNSPECIFIED Compression = 0
 	Compression_COMPRESSION_IF_SLOW     Compression = 1
-	// The receiver has a low network limit.
+	// The receiver's network limit is low even while its owner is away.
 	Compression_COMPRESSION_ALWAYS Compression = 2
 )
 
@@ -4217,7 +4217,7 @@ func (x *PutProgressRequest) GetDigest() []byte {
 
 type PutProgressReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Zero if the caller has no such Put here. A compressed chunk counts with its own size, or an eighth of its content if that is more.
+	// Zero if the caller has no such Put here. A compressed chunk counts with its content.
 	Received int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	// As in PutReply.
 	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
