@@ -2,7 +2,8 @@
 
 A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs,
 and to each call at most once for being too long and once for being too short.
-Ages are measured on the wall clock, because a job keeps running while this computer sleeps.
+Ages are measured on the wall clock, because a job keeps running while this computer sleeps. A job is submitted while the earlier units
+of its functions still fill the slots, so its age counts from when those should have ended.
 
 A job is overdue 20 s after its units should have ended (OVERDUE_SECONDS), and is young for five minutes (MAX_REPLACED_AGE_SECONDS).
 
@@ -15,7 +16,7 @@ is it with a stated timeout above six hours, which shows that the caller expects
 import functools
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,7 +51,7 @@ class Job:
     is_unmeasured: bool = False  # The length of its calls was unknown at submission.
     is_short_lived: bool = False  # It expires after a day.
     is_overdue: bool = False
-    _admitted_at: float = math.inf
+    _starts_at: float = math.inf
     _expected_seconds: float = 0.0
     _measured_units: int = 0
     _longest_unit: float = 0.0
@@ -80,8 +81,11 @@ class Job:
     def has_batches(self) -> bool:
         return any(len(unit.calls) > 1 for unit in self.units.values())
 
-    def admitted(self, state: str, slots: int) -> None:
-        self.state, self._admitted_at = state, time.time()
+    def admitted(self, state: str, slots: int, live_jobs: Iterable["Job"]) -> None:
+        backlogs = self.backlogs()
+        earlier = (unit for job in live_jobs if job.state and not job.is_unattended for unit in job.units.values())
+        wait = sum(unit.time_limit for unit in earlier if unit.backlog in backlogs) / slots
+        self.state, self._starts_at = state, time.time() + wait
         limits = [unit.time_limit for unit in self.units.values()]
         self._expected_seconds = max([*limits, sum(limits) / slots])
 
@@ -94,7 +98,7 @@ class Job:
         return bool(self.state) and not self.is_short_lived and (self.is_unattended or not self.has_batches())
 
     def is_late(self) -> bool:
-        return not self.is_unattended and time.time() - self._admitted_at > self._expected_seconds + OVERDUE_SECONDS
+        return not self.is_unattended and time.time() - self._starts_at > self._expected_seconds + OVERDUE_SECONDS
 
     def has_tiny_units(self, slots: int) -> bool:
         """Report whether calls were taken for long ones only because they had to wait, for example for their packages."""
@@ -103,5 +107,5 @@ class Job:
 
     def may_be_replaced(self) -> bool:
         """A replacement must not undo gridctl hold, and needs the calls' files again."""
-        is_young = time.time() - self._admitted_at < MAX_REPLACED_AGE_SECONDS
+        is_young = time.time() - self._starts_at < MAX_REPLACED_AGE_SECONDS
         return is_young and not self.is_held and not self.calls_with_changed_files()

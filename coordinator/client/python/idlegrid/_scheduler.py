@@ -345,7 +345,7 @@ class Scheduler:
         elif job.closed_with:
             pass
         elif kind == "submitted":
-            job.admitted(event["state"], self._slots())
+            job.admitted(event["state"], self._slots(), self._jobs)
             self._refusal = ""
             if job.folder and not self._local:  # On Windows it has copies of the calls' files.
                 shutil.rmtree(job.folder, ignore_errors=True)  # _remove tries again.

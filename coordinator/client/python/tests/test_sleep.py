@@ -61,6 +61,26 @@ class Sleep(GridTest):
             raise KeyboardInterrupt
         self.assertEqual(set(self.grid.states()), {"cancelled"})
 
+    def test_waiting_for_earlier_units_of_the_function_does_not_make_a_job_late(self):
+        calls, other_calls = _chunks.Backlog(), _chunks.Backlog()
+
+        def job_of(backlog, time_limit, **fields):
+            return _jobs.Job("job", {n: _chunks.Unit(backlog, [], time_limit) for n in range(2)}, **{"is_unattended": False, **fields})
+
+        for name, earlier, wait in [
+            ("running units", job_of(calls, 60, state="running"), 60),
+            ("another function", job_of(other_calls, 60, state="running"), 0),
+            ("a job that is not admitted yet", job_of(calls, 60), 0),
+            ("an unattended job, whose limits are not estimates", job_of(calls, 3600, state="running", is_unattended=True), 0),
+        ]:
+            with self.subTest(name):
+                self.now, job = 0, job_of(calls, 240)
+                job.admitted("running", 2, [earlier, job])
+                self.now = wait + 240 + _jobs.OVERDUE_SECONDS
+                self.assertFalse(job.is_late())
+                self.now += 1
+                self.assertTrue(job.is_late() and job.may_be_replaced())
+
     def measured_executor(self):
         self.grid.resume()
         grid = self.executor()
