@@ -62,6 +62,21 @@ func TestAwaitedResultsAreReportedAheadOfTheirBundle(t *testing.T) {
 	}
 }
 
+func TestResultsWaitOnlyForOthersOfTheirShard(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.unit = takes(10 * time.Second)
+		job := r.submit(3, func(m *manifest.Manifest) { m.Priority = 1 })
+		r.pass(time.Second)
+		r.submit(1)
+		if r.pass(19*time.Second + minReportDelay/2); r.counts(job).Accepted != 1 {
+			t.Errorf("while the job's last unit runs: %+v", r.counts(job))
+		}
+		if r.pass(10 * time.Second); r.counts(job).Accepted != 3 || len(r.starts()) != 4 {
+			t.Errorf("while another job's unit runs: %+v, after the starts %v", r.counts(job), r.starts())
+		}
+	})
+}
+
 func TestShutdownReportsFinishedUnitsAndReleasesLeases(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.unit = takes(time.Second)

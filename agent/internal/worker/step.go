@@ -103,7 +103,6 @@ func (w *Worker) recordDecision(shards []*shard, plan *schedule.Plan, now time.T
 	}
 	running := slices.ContainsFunc(w.slots, func(sl *slot) bool { return !sl.parked() })
 	preparing := false
-	c.outOfWork = !running
 	for _, s := range shards {
 		if s.leases.Running() > 0 {
 			s.waitingSince = now
@@ -113,7 +112,6 @@ func (w *Worker) recordDecision(shards []*shard, plan *schedule.Plan, now time.T
 		} else if s.starvedSince.IsZero() {
 			s.starvedSince = now
 		}
-		c.outOfWork = c.outOfWork && s.leases.Queued() == 0 && !s.link.Requesting()
 		preparing = preparing || s.job.program.usesCPU()
 	}
 	if working := running || preparing && w.offeredSlots() > 0; working != c.working {

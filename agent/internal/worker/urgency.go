@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"time"
 
 	"idlegrid/agent/internal/worker/lease"
@@ -54,11 +55,12 @@ func (s *shard) shouldRetryFirst(b *lease.Bundle) bool {
 }
 
 // reportDelay returns how long a shard's results wait to share a report. The delay is short while the job is new or has no
-// units queued here, because its submitter may be waiting.
+// units queued here, because its submitter may be waiting. There is none if no further result is on its way.
 func (w *Worker) reportDelay(id jobs.ShardID, readySince time.Time) time.Duration {
 	s := w.jobs.shard(id)
+	isRunning := func(sl *slot) bool { return sl.shard == s && !sl.parked() }
 	switch {
-	case w.condition.outOfWork:
+	case s.leases.Queued() == 0 && !s.link.Requesting() && !slices.ContainsFunc(w.slots, isRunning):
 		return 0
 	case s.leases.Queued() == 0 || s.failed > 0 && s.failuresAreUrgent():
 		return minReportDelay

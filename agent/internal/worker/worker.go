@@ -46,7 +46,6 @@ type condition struct {
 	leaving   bool
 	storeFull bool
 	working   bool // as last passed to Hooks.Working
-	outOfWork bool // nothing runs, is queued, or is being requested
 
 	lastStep    time.Time // by the wall clock
 	slotsFullAt time.Time // when a step last left no slot free

@@ -8,6 +8,7 @@
 // Each pack costs a call, a disk sync and a signed receipt on each holder, however small it is. A part therefore waits for the rest of its
 // bundle (maxPartAge), and a ready one for others, until the pack has 8 MiB (PackBytes). The worker sets the second wait to between 1 and
 // 5 s (reportDelay). It is short while the job is new or has no units queued here, because its submitter may be waiting.
+// The last results of a shard on this agent do not wait.
 //
 // A result counts in the backlog from Add until its report is durable or the result is discarded. Then the outbox informs the
 // lease table, which ends the bundle's lease after its last unit. A result is discarded only if its job has ended, this agent
