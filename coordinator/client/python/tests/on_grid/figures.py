@@ -54,8 +54,12 @@ def trivial(rounds):
 
 def numeric(rounds):
     def sort(seed, repeats):
-        rng = np.random.default_rng(seed)
-        return sum(float(np.sort(rng.random(100_000))[0]) for _ in range(repeats))
+        # One array serves all repeats. The cost of new ones depends on malloc's settings, which differ in Dask's workers.
+        rng, values, total = np.random.default_rng(seed), np.empty(100_000), 0.0
+        for _ in range(repeats):
+            rng.random(out=values).sort()
+            total += float(values[0])
+        return total
 
     repeats = round(0.5 * 500 / timed(lambda: sort(0, 500))[0])
     return compare_maps(rounds, lambda seed: sort(seed, repeats), 200)
