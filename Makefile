@@ -221,7 +221,7 @@ fuzz: ## fuzz every decoder for FUZZTIME each
 	deploy/tools/fuzz.sh $(FUZZTIME)
 
 # BENCH_IDLE is how long idle agents are watched (10m). BENCH_SCALE multiplies the sizes of the large benchmarks.
-bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet machine (an hour; some need clang, Xvfb and dbus-daemon)
+bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet machine (over an hour; some need root, clang, Xvfb and dbus-daemon)
 	WASI_SYSROOT=$(WASI_SYSROOT) $(GO) test -run '^$$' -bench Figures -benchtime 1x -timeout 0 ./coordinator/internal/e2e
 	$(GO) test -run '^$$' -bench 'Figures(Stop|Foreground|Harvest)' -benchtime 1x -timeout 0 ./agent/executor
 	$(GO) test -run '^$$' -bench FiguresSearch -benchtime 5x ./coordinator/internal/submitter/offer

@@ -61,7 +61,7 @@ func TestOnlySlowLinksAndLimitsGetCompression(t *testing.T) {
 		least, most          float64 // share of the data's size that crosses the link
 	}{
 		"a slow link":               {text, 5 * mib, unlimited, unlimited, 0.15, 0.33},
-		"a very slow link":          {text, 64 << 10, unlimited, unlimited, 0.15, 0.33},
+		"a very slow link":          {text, 8 << 10, unlimited, unlimited, 0.15, 0.33},
 		"a fast link":               {text, 100 * mib, unlimited, unlimited, 1, 1.01},
 		"the client has a limit":    {text, 100 * mib, 8 * mib, unlimited, 0.15, 0.33},
 		"the other end has a limit": {text, 100 * mib, unlimited, 8 * mib, 0.15, 0.33},
@@ -315,4 +315,27 @@ func TestAnswersDoNotShowTheOwnersPresence(t *testing.T) {
 			t.Errorf("%d bytes crossed the link", n.bytes.Load())
 		}
 	})
+}
+
+func TestASmallReadIsTheSameAtEveryLimit(t *testing.T) {
+	var replies [][]int
+	for _, limit := range []int64{8 << 20, 512 << 10, 32 << 10} {
+		inBubble(t, func(t *testing.T, n *network) {
+			pc := n.honest("pc")
+			pc.limit(8 << 20)
+			pc.throttle.Set(limit, 1<<40)
+			b := blobstest.Put(t, pc.store, job, table(1, 200<<10))
+			request := &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:], Compression: gridv1.Compression_COMPRESSION_IF_SLOW}
+			stream, err := n.raw(pc).Get(t.Context(), request)
+			var sizes []int
+			for err == nil {
+				var reply *gridv1.GetReply
+				reply, err = stream.Recv()
+				sizes = append(sizes, len(reply.GetData()), len(reply.GetZstd()))
+			}
+			if replies = append(replies, sizes); !errors.Is(err, io.EOF) || !slices.Equal(sizes, replies[0]) {
+				t.Errorf("at %d bytes a second, the messages have %v bytes instead of %v: %v", limit, sizes, replies[0], err)
+			}
+		})
+	}
 }

@@ -111,9 +111,10 @@ func (g *getStream) next(buffer []byte) (_ chunk, err error) {
 
 // speed measures how fast a member sends, over one stream or several in a row. The time that this end takes does not count.
 type speed struct {
-	member jobs.AgentID
-	moved  int64         // since it was last judged
-	waited time.Duration // for these
+	member  jobs.AgentID
+	moved   int64         // since it was last judged
+	waited  time.Duration // for these
+	wasLeft bool          // its last stream was ended for being slow
 }
 
 // isSlow counts what a source has sent since the last call, and reports whether other peers are worth asking. elapsed is the age
@@ -123,6 +124,9 @@ func (v *speed) isSlow(s *source, size int64, elapsed time.Duration) bool {
 		*v = speed{member: s.member.ID}
 	}
 	moved, waited := s.in.pace.moved.Load(), time.Duration(s.in.pace.meter.net.Load())
+	if v.wasLeft { // The new stream's first message had to wait for the bytes that the old one still had on the link.
+		s.judgedBytes, s.judgedWait, v.wasLeft = moved, waited, false
+	}
 	v.moved, v.waited = v.moved+moved-s.judgedBytes, v.waited+waited-s.judgedWait
 	s.judgedBytes, s.judgedWait = moved, waited
 	if v.waited < judgeEvery || len(s.in.rest) > 0 {
@@ -131,5 +135,6 @@ func (v *speed) isSlow(s *source, size int64, elapsed time.Duration) bool {
 	rate := float64(v.moved) / v.waited.Seconds()
 	isStalling := v.moved < minProgress/2 // The stall rule ends that, and does not ask the peer again.
 	v.moved, v.waited = 0, 0
-	return !isStalling && rate < fairRate && float64(size-s.offset)/rate > worthLeaving*elapsed.Seconds()
+	v.wasLeft = !isStalling && rate < fairRate && float64(size-s.offset)/rate > worthLeaving*elapsed.Seconds()
+	return v.wasLeft
 }

@@ -241,7 +241,8 @@ func sendChunks(p *pace, r io.Reader, size int64, to receiver) error {
 	var onWire int64
 	for next := firstChunk; p.moved.Load() < size; {
 		began := time.Now()
-		data := whole[:min(size-p.moved.Load(), int64(min(next, p.throttle.turnSize())))]
+		// The first chunks pass any limit at once. Their size must not depend on it, or a small read would show the owner's presence.
+		data := whole[:min(size-p.moved.Load(), int64(min(next, max(p.throttle.turnSize(), firstChunk))))]
 		_, err := io.ReadFull(r, data)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)

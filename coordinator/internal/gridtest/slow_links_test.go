@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // These tests measure transfers over links that are slow, shared or hung. They run one at a time, because their files take memory.
@@ -348,6 +349,29 @@ func TestSlowLinksHungPeer(t *testing.T) {
 			t.Logf("figure: the job takes %.1f s, and %.1f s with a hung PC", healthy.Seconds(), faulty.Seconds())
 			if faulty > healthy+mostDelay {
 				t.Errorf("expected a delay of at most %s", mostDelay)
+			}
+		})
+	}
+}
+
+// The blob is too small to wait for any limit, so only the policy can lead to compression.
+func TestPCsCompressIfTheirPolicyHasALowLimit(t *testing.T) {
+	for network, want := range map[string]bool{"": true, "unlimited": false} {
+		runSites(t, []site{{pcs: 1, network: network}}, func(g *gridtest.Grid) {
+			j, pc := g.User.SubmitProgram(bytes.Repeat([]byte("text "), 2000), 1), g.Agents[0].Node()
+			program := j.Manifest.Program.Digest
+			g.Eventually(time.Minute, "the PC has the program", func() bool { return pc.Blobs.Holds(j.ID, program) })
+			conn, err := g.User.Dialer.Conn(pc.Address(), pc.ID())
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			request := &gridv1.GetRequest{Job: j.ID[:], Digest: program[:], Compression: gridv1.Compression_COMPRESSION_IF_SLOW}
+			stream, err := gridv1.NewBlobsClient(conn).Get(g.T.Context(), request)
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			if reply, err := stream.Recv(); err != nil || (len(reply.GetZstd()) > 0) != want {
+				g.T.Errorf("with away.network %q, the reply has %d compressed bytes: %v", network, len(reply.GetZstd()), err)
 			}
 		})
 	}

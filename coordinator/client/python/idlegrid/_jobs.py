@@ -3,7 +3,7 @@
 A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs,
 and to each call at most once for being too long and once for being too short.
 Ages are measured on the wall clock, because a job keeps running while this computer sleeps. A job is submitted while the earlier units
-of its functions still fill the slots, so its age counts from when those should have ended.
+of its functions still fill the slots, so its age counts from the latest time at which those should end.
 
 A job is overdue 20 s after its units should have ended (OVERDUE_SECONDS), and is young for five minutes (MAX_REPLACED_AGE_SECONDS).
 
