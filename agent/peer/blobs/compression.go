@@ -103,8 +103,12 @@ func shouldCompress(wanted gridv1.Compression, isSlow bool) bool {
 func (r receiver) deliver(p *pace, c chunk, content int) error {
 	r.link.update(1, 0)
 	defer r.link.update(-1, 0)
-	if err := wait(p.ctx, p.throttle.networkLimiter(), c.weight(content)); err != nil {
-		return err
+	for left := c.weight(content); left > 0; {
+		turn := min(left, p.throttle.turnSize())
+		if err := wait(p.ctx, p.throttle.networkLimiter(), turn); err != nil {
+			return err
+		}
+		left -= turn
 	}
 	return awaitSend(p, r.send, c)
 }

@@ -114,14 +114,14 @@ type speed struct {
 	member  jobs.AgentID
 	moved   int64         // since it was last judged
 	waited  time.Duration // for these
-	wasLeft bool          // its last stream was ended for being slow
+	wasLeft bool          // the previous stream was ended for being slow
 }
 
 // isSlow counts what a source has sent since the last call, and reports whether other peers are worth asking. elapsed is the age
 // of the download.
 func (v *speed) isSlow(s *source, size int64, elapsed time.Duration) bool {
 	if v.member != s.member.ID {
-		*v = speed{member: s.member.ID}
+		*v = speed{member: s.member.ID, wasLeft: v.wasLeft}
 	}
 	moved, waited := s.in.pace.moved.Load(), time.Duration(s.in.pace.meter.net.Load())
 	if v.wasLeft { // The new stream's first message had to wait for the bytes that the old one still had on the link.

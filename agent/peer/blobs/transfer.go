@@ -244,7 +244,7 @@ func sendChunks(p *pace, r io.Reader, size int64, to receiver) error {
 		// The first chunks pass any limit at once. Their size must not depend on it, or a small read would show the owner's presence.
 		data := whole[:min(size-p.moved.Load(), int64(min(next, max(p.throttle.turnSize(), firstChunk))))]
 		_, err := io.ReadFull(r, data)
-		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
+		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF { //nolint:errorlint // A wrapped one is the error of r itself.
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
 		}
 		if err != nil {
