@@ -130,6 +130,8 @@ func (l *link) receiverOfGet(req *gridv1.GetRequest, stream gridv1.Blobs_GetServ
 func (l *link) receiverOfPut(stream gridv1.Blobs_PutClient, size int64) receiver {
 	var wanted atomic.Int32
 	answered := make(chan struct{})
+	// This call ends gRPC's own retries of the stream. One would block the goroutine below on a mutex, which stops a simulation's clock.
+	stream.Context()
 	go func() {
 		defer close(answered)
 		if header, _ := stream.Header(); header != nil { // The error comes with the stream's reply too.

@@ -2,15 +2,19 @@ package blobs_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"idlegrid/agent/peer/blobs"
@@ -338,4 +342,34 @@ func TestASmallReadIsTheSameAtEveryLimit(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The connection breaks before the upload's request is written. A retry by gRPC would hold the stream's mutex while it reconnects, and
+// the goroutine that waits for the header would then stop virtual time.
+func TestAnUploadEndsIfItsConnectionBreaksAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		conn, err := grpc.NewClient("passthrough:///holder", grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+				time.Sleep(time.Second)
+				ours, theirs := net.Pipe()
+				go func() { // The peer reads the preface, sends its settings and hangs. The client reports any error.
+					defer theirs.Close()
+					for range 2 {
+						_, _ = theirs.Read(make([]byte, 1024))
+					}
+					_, _ = theirs.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0})
+					time.Sleep(3 * time.Second)
+				}()
+				return ours, nil
+			}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer time.Sleep(time.Minute)
+		defer conn.Close()
+		conn.Connect()
+		time.Sleep(2 * time.Second)
+		_, err = blobs.Send(t.Context(), blobs.Peer{Conn: translated{conn}}, job, blobstest.BlobOf(content), bytes.NewReader(content))
+		expectKind(t, err, jobs.Unavailable)
+	})
 }
