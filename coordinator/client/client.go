@@ -15,17 +15,12 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net"
-	"os"
 
-	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/node"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/offer"
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
@@ -54,15 +49,8 @@ type Client struct {
 
 // Login redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
 func Login(ctx context.Context, folder, token string) error {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return err
-	}
-	dir, err := os.OpenRoot(folder)
-	if err != nil {
-		return err
-	}
-	_, _, err = node.Enrol(ctx, dir, token, peer.Submitter, peer.Operator)
-	return errors.Join(err, dir.Close())
+	_, err := gridclient.Enrol(ctx, folder, token)
+	return err
 }
 
 // Open connects to the grid of a login. The client renews the login's certificate when that is due.
@@ -71,7 +59,12 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{grid: g, notify: notice.AsText(o.Notify), allow: o.Allow, answers: offer.AnswersOf(o.Login)}, nil
+	notify := func(n notice.Notice) {
+		if o.Notify != nil && n.Text != "" {
+			o.Notify(n.String())
+		}
+	}
+	return &Client{grid: g, notify: notify, allow: o.Allow, answers: offer.AnswersOf(o.Login)}, nil
 }
 
 // Close closes the connections and deletes temporary files. Jobs keep running.
@@ -98,20 +91,13 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := results.UserWritten().SaveReview(submitted.Job.Label().ID, d.Review); err != nil {
-		c.notify(notice.Infof("%v", err))
-	}
 	return &Job{client: c, job: submitted.Job}, nil
 }
 
 func (c *Client) noteMissing(d *draft.Draft) {
-	certain, mayBeOutputs := d.Missing()
-	if list, named := draft.DescribeMissing(certain); len(named) > 0 {
-		c.notify(notice.Warningf("the units will not have %s", list))
-	}
-	if list, named := draft.DescribeMissing(mayBeOutputs); len(named) > 0 {
-		c.notify(notice.Infof("%s%s", draft.MentionedNote, list))
-	}
+	warning, note := d.DescribeUnsent()
+	c.notify(notice.Warningf("%s", warning))
+	c.notify(notice.Infof("%s", note))
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

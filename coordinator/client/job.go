@@ -100,10 +100,9 @@ func (j *Job) hooks() deliver.Hooks {
 }
 
 // warnOfLacking names the files that only the scripts' text mentions. lacking may be nil.
-func (j *Job) warnOfLacking(lacking *deliver.Lacking) {
-	if lacking != nil && len(lacking.Mentioned) > 0 {
-		list, _ := draft.DescribeMissing(lacking.Mentioned)
-		j.client.notify(notice.Warningf("the units did not have %s", list))
+func (j *Job) warnOfLacking(lacking *unsent.Lacking) {
+	if lacking != nil {
+		j.client.notify(notice.Warningf("%s", draft.DescribeLacking(lacking)))
 	}
 }
 

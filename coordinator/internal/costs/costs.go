@@ -66,6 +66,22 @@ func (s Settings) Bill(spent ledger.Spend) Bill {
 // Saved is what price number i comes to less the cost of the energy; negative where elsewhere were cheaper.
 func (b Bill) Saved(i int) float64 { return b.Elsewhere[i] - b.Cost }
 
+// Comparison is the cost of some work at one of the prices, in gridctl's JSON.
+type Comparison struct {
+	Name  string  `json:"name"`
+	Cost  float64 `json:"cost"`
+	Saved float64 `json:"saved"` // see Bill.Saved
+}
+
+// Compare returns a bill's comparison with each price. The result is never nil.
+func (s Settings) Compare(b Bill) []Comparison {
+	all := make([]Comparison, len(s.Prices))
+	for i, p := range s.Prices {
+		all[i] = Comparison{p.Name, b.Elsewhere[i], b.Saved(i)}
+	}
+	return all
+}
+
 // CheckCurrency returns an error of kind jobs.Invalid for what is no short ASCII word or sign.
 func CheckCurrency(s string) error {
 	if s == "" || len(s) > maxCurrency || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) {

@@ -40,7 +40,7 @@ func submitWithKeys(g *gridtest.Grid, keys string) (p *plan.Plan, warnings strin
 		if err := os.WriteFile(path, []byte("name: small\ncommand: date\nunits: 1\n"+keys), 0o600); err != nil {
 			return err
 		}
-		file, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil)})
+		file, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil), SkipUnsent: true})
 		if err != nil {
 			return err
 		}

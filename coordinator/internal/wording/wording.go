@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"idlegrid/agent/program"
 )
 
 // Suggest returns what of the known names somebody may have meant, at most three: cobra's own idea of what is
@@ -42,4 +44,15 @@ func Percent(share float64) string {
 		return "< 0.1 %"
 	}
 	return fmt.Sprintf("%.1f %%", 100*share)
+}
+
+// QuotePath quotes a path for a suggested command. It prefers double quotes, which every shell understands.
+func QuotePath(path string) string {
+	if strings.ContainsAny(path, "$`\"!") { // A Unix shell interprets these even within double quotes.
+		return program.QuoteArgument(path)
+	}
+	if strings.ContainsAny(path, " \t&;()'*?[{<>|#") {
+		return `"` + path + `"`
+	}
+	return path
 }

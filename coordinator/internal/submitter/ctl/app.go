@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"os/signal"
 	"strings"
@@ -14,40 +13,8 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/parallel"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 )
-
-// app is what all verbs share.
-type app struct {
-	args   []string // the command line, without the program
-	stdin  io.Reader
-	stdout io.Writer // data
-	stderr io.Writer // messages
-
-	messages messageLog
-	advised  []unsent.Missing // the missing things whose remedy has been printed
-	untested []unsent.Missing // see deliver.Lacking
-	offered  []string         // the same
-
-	// What flags and variables say of all verbs; see settle.
-	format  string // of data
-	context string // name of a login; empty: the current one
-	config  string // folder with the logins; empty: the user's own
-
-	loginFlags []string // see givenLoginFlags
-
-	allow  []string // see allowFlag
-	env    []string // see envFlag
-	folder folderSettings
-	// oneLine is set while the job comes from gridctl parallel.
-	oneLine *oneLineJob
-	// claim is set once the command has a record from which it can be resumed.
-	claim *resumableWait
-
-	// dial opens connections to peers; nil means TCP. Tests set it to use a simulated network.
-	dial func(ctx context.Context, address string) (net.Conn, error)
-}
 
 // Main runs gridctl with the arguments after its name, and returns its exit code. An interrupt, or the
 // end of the terminal, ends the verb in an orderly way; a second one ends the process.
@@ -61,8 +28,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	context.AfterFunc(ctx, stop)
 	// Who reads no more, such as head, makes a write fail, and does not end the process before it has tidied up.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	a := &app{args: args, stdin: stdin, stdout: stdout, stderr: stderr, format: formatTable}
-	root := newRoot(a)
+	con := &Console{stdin: stdin, stdout: stdout, stderr: stderr, format: formatTable}
+	root := newRoot(con, newLogin(con), args)
 	root.SetArgs(append([]string{}, args...)) // A nil slice would mean os.Args.
 	err := parallel.CheckPowerShell(args)     // The rewritten flags would not parse.
 	if err == nil {
@@ -71,11 +38,12 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if errors.Is(err, context.Canceled) && !errors.Is(err, context.Cause(ctx)) {
 		err = because(ctx, err)
 	}
-	a.finish(err)
+	con.finish(err)
 	return exitCode(err)
 }
 
-func newRoot(a *app) *cobra.Command {
+// newRoot returns the tree of commands. commandLine lacks the program's name; it identifies a command that can be resumed.
+func newRoot(con *Console, login *Login, commandLine []string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "gridctl",
 		Short: "Check, run and follow jobs on the grid",
@@ -87,34 +55,34 @@ func newRoot(a *app) *cobra.Command {
 		SilenceErrors:     true, // Main reports them.
 		SilenceUsage:      true,
 		Args:              knownVerb,
-		PersistentPreRunE: a.settle,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return settle(con, login, cmd) },
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.SetIn(a.stdin)
-	root.SetOut(a.stdout)
-	root.SetErr(a.stderr)
+	root.SetIn(con.stdin)
+	root.SetOut(con.stdout)
+	root.SetErr(con.stderr)
 	root.SetFlagErrorFunc(flagError)
-	root.PersistentFlags().StringVar(&a.context, contextFlag, "", "login to use, a `NAME` of gridctl context (default: the current one)")
-	root.PersistentFlags().StringVar(&a.config, configFlag, "", "`FOLDER` with the logins (default: the user's own)")
+	root.PersistentFlags().StringVar(&login.context, contextFlag, "", "login to use, a `NAME` of gridctl context (default: the current one)")
+	root.PersistentFlags().StringVar(&login.config, configFlag, "", "`FOLDER` with the logins (default: the user's own)")
 	help := newHelpCommand()
 	root.SetHelpCommand(help)
 	root.CompletionOptions.DisableDefaultCmd = true // There is one with examples.
 	addGroups(root, []group{
 		{"Jobs on the grid", []*cobra.Command{
-			newSubmitCommand(a), newParallelCommand(a), newResumeCommand(a),
-			newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
-			newResultsCommand(a), newRetryCommand(a), newVerifyCommand(a), newLogsCommand(a), newCancelCommand(a),
-			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a), newServeCommand(a),
+			newSubmitCommand(con, login, commandLine), newParallelCommand(con, login, commandLine), newResumeCommand(con, login),
+			newStatusCommand(con, login), newDescribeCommand(con, login), newWatchCommand(con, login), newTopCommand(con, login), newWaitCommand(con, login),
+			newResultsCommand(con, login), newRetryCommand(con, login), newVerifyCommand(con, login), newLogsCommand(con, login), newCancelCommand(con, login),
+			newWhyCommand(con, login), newHoldCommand(con, login), newReleaseCommand(con, login), newPriorityCommand(con, login), newServeCommand(con, login),
 		}},
-		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},
+		{"Jobs on this machine", []*cobra.Command{newValidateCommand(con, login), newRunCommand(con, login), newEstimateCommand(con, login), newSchemaCommand(con)}},
 		{"The grid", []*cobra.Command{
-			newLoginCommand(a), newContextCommand(a), newForgetAnswersCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a),
-			newDrainCommand(a), newUndrainCommand(a), newReplaceCommand(a), newClearFaultsCommand(a), newGroupCommand(a), newUpgradeCommand(a),
+			newLoginCommand(con, login), newContextCommand(con, login), newForgetAnswersCommand(con, login), newNodesCommand(con, login), newOpenCommand(con, login), newSavingsCommand(con, login),
+			newDrainCommand(con, login), newUndrainCommand(con, login), newReplaceCommand(con, login), newClearFaultsCommand(con, login), newGroupCommand(con, login), newUpgradeCommand(con, login),
 		}},
-		{"gridctl itself", []*cobra.Command{newVersionCommand(a), newCompletionCommand(), help}},
+		{"gridctl itself", []*cobra.Command{newVersionCommand(con), newCompletionCommand(), help}},
 	})
 	root.AddCommand(newEnvironmentTopic(), newExitCodesTopic())
-	a.completeArguments(root)
+	completer{con, login}.completeArguments(root)
 	program.AcceptQuantities(root)
 	program.VersionFlag(root)
 	program.FitHelp(root)
@@ -129,7 +97,7 @@ func exactly(usage string) cobra.PositionalArgs {
 			return nil
 		}
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: expected %s, got %d",
-			cmd.CommandPath(), count(want, "argument"), len(args)), "%s %s", cmd.CommandPath(), usage)
+			cmd.CommandPath(), program.Count(want, "argument"), len(args)), "%s %s", cmd.CommandPath(), usage)
 	}
 }
 

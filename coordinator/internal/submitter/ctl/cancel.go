@@ -12,7 +12,7 @@ import (
 	"idlegrid/jobs"
 )
 
-func newCancelCommand(a *app) *cobra.Command {
+func newCancelCommand(con *Console, login *Login) *cobra.Command {
 	var yes bool
 	var units []string
 	cmd := &cobra.Command{
@@ -27,10 +27,17 @@ func newCancelCommand(a *app) *cobra.Command {
 		Example: "  gridctl cancel tour --yes\n  gridctl cancel tour --unit 7",
 		Args:    someJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("unit") {
-				return a.cancelUnits(cmd.Context(), args, units, yes)
+			if !cmd.Flags().Changed("unit") {
+				return cancelJobs(cmd.Context(), con, login, args, yes)
+			} else if len(args) != 1 {
+				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--unit needs exactly one job"), "separate several units by commas: gridctl cancel JOB --unit 3,7")
 			}
-			return a.cancel(cmd.Context(), args, yes)
+			numbers, err := parseUnitNumbers(units)
+			if err != nil {
+				return err
+			}
+			ctx := gridclient.WithoutWaking(cmd.Context())
+			return login.withJobs(ctx, args, func(_ *gridclient.Client, list []*job.Job) error { return cancelUnits(ctx, con, list[0], numbers, yes) })
 		},
 	}
 	cmd.Flags().StringArrayVar(&units, "unit", nil, "stop only the units with these `NUMBERS`, such as 3 or 3,7-9")
@@ -38,10 +45,10 @@ func newCancelCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) cancel(ctx context.Context, names []string, yes bool) error {
-	return a.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
+func cancelJobs(ctx context.Context, con *Console, login *Login, names []string, yes bool) error {
+	return login.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
 		for i, s := range job.Statuses(gridclient.WithoutWaking(ctx), list) {
-			if err := a.cancelJob(ctx, list[i:], s.Status, yes); err != nil {
+			if err := cancelJob(ctx, con, login, list[i:], s.Status, yes); err != nil {
 				return err
 			}
 		}
@@ -50,18 +57,18 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) error {
 }
 
 // cancelJob cancels the first of the remaining jobs. Cancelling a job again reaches the peers that have missed it.
-func (a *app) cancelJob(ctx context.Context, todo []*job.Job, s gridclient.Status, yes bool) error {
+func cancelJob(ctx context.Context, con *Console, login *Login, todo []*job.Job, s gridclient.Status, yes bool) error {
 	name := fmt.Sprintf("job %s (%s)", s.Job.Short(), clean(s.Name))
 	switch s.State {
 	case gridclient.StateSealed:
-		a.markEnded(s.Job)
-		a.say("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
+		login.markEnded(s.Job)
+		con.say("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
 		return nil
 	case gridclient.StateExpired:
-		a.say("%s expired on %s: nothing of it runs, and there is nothing to cancel", name, untilText(s.Expires))
+		con.say("%s expired on %s: nothing of it runs, and there is nothing to cancel", name, untilText(s.Expires))
 		return nil
 	case gridclient.StateCancelled:
-		a.say("%s was cancelled before", name)
+		con.say("%s was cancelled before", name)
 	default:
 		if yes {
 			break
@@ -72,12 +79,12 @@ func (a *app) cancelJob(ctx context.Context, todo []*job.Job, s gridclient.Statu
 			question = "%s is over, %s units accepted: drop its results in an hour?"
 			no = "%s is over: nothing of it runs, and its results are kept until " + untilText(s.Expires) + "; --yes drops them in an hour"
 		}
-		answer, err := a.ask(ctx, fmt.Sprintf(question, name, doneText(s)), !results)
+		answer, err := con.ask(ctx, fmt.Sprintf(question, name, doneText(s)), !results)
 		if err != nil {
 			return err
 		}
 		if !answer {
-			a.say(no, name)
+			con.say(no, name)
 			return nil
 		}
 	}
@@ -89,11 +96,11 @@ func (a *app) cancelJob(ctx context.Context, todo []*job.Job, s gridclient.Statu
 		}
 		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())
 	}
-	a.markEnded(s.Job)
+	login.markEnded(s.Job)
 	if s.State == gridclient.StateCancelled {
-		a.say("%s: %s", name, t)
+		con.say("%s: %s", name, t)
 		return nil
 	}
-	a.say("cancelled %s: %s units accepted, %s, and these results can be fetched for an hour", name, doneText(s), t)
+	con.say("cancelled %s: %s units accepted, %s, and these results can be fetched for an hour", name, doneText(s), t)
 	return nil
 }

@@ -47,36 +47,21 @@ func parseUnitNumbers(lists []string) ([]uint64, error) {
 	return slices.Sorted(maps.Keys(numbers)), nil
 }
 
-func (a *app) cancelUnits(ctx context.Context, names, lists []string, yes bool) error {
-	if len(names) != 1 {
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--unit needs exactly one job"), "separate several units by commas: gridctl cancel JOB --unit 3,7")
-	}
-	numbers, err := parseUnitNumbers(lists)
-	if err != nil {
-		return err
-	}
-	ctx = gridclient.WithoutWaking(ctx)
-	return a.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
-		j := list[0]
-		if state := j.Ended(); state != "" {
-			a.say("job %s is %s, so none of its units runs", j.ID().Short(), state)
-			return nil
-		}
-		c := unitCancellation{app: a, job: j, numbers: numbers, values: unitValues(ctx, j)}
-		return c.run(ctx, yes)
-	})
-}
-
 // unitCancellation is one command that stops units.
 type unitCancellation struct {
-	*app
+	con     *Console
 	job     *job.Job
 	numbers []uint64
 	values  func(unit uint64) string
 	units   map[uint64]job.Unit // their latest states
 }
 
-func (c *unitCancellation) run(ctx context.Context, yes bool) (err error) {
+func cancelUnits(ctx context.Context, con *Console, j *job.Job, numbers []uint64, yes bool) (err error) {
+	if state := j.Ended(); state != "" {
+		con.say("job %s is %s, so none of its units runs", j.ID().Short(), state)
+		return nil
+	}
+	c := unitCancellation{con: con, job: j, numbers: numbers, values: unitValues(ctx, j)}
 	if c.units, err = c.job.CurrentUnits(ctx, c.numbers); err != nil {
 		return err
 	}
@@ -106,14 +91,14 @@ func (c *unitCancellation) confirm(ctx context.Context, yes bool) (bool, error) 
 	switch {
 	case yes:
 		return true, nil
-	case c.job.Partial() && !c.mayAsk():
+	case c.job.Partial() && !c.con.mayAsk():
 		return false, jobs.WithHint(jobs.Errorf(jobs.Invalid, partialNumbersText), "take the numbers from gridctl status %s --units, and add --yes", id)
 	case c.job.Partial():
-		c.warn(partialNumbersText)
+		c.con.warn(partialNumbersText)
 	}
-	confirmed, err := c.ask(ctx, fmt.Sprintf("stop %s of job %s?", c.describe(c.matching(isOpen)), id), true)
+	confirmed, err := c.con.ask(ctx, fmt.Sprintf("stop %s of job %s?", c.describe(c.matching(isOpen)), id), true)
 	if err == nil && !confirmed {
-		c.say("no unit was stopped")
+		c.con.say("no unit was stopped")
 	}
 	return confirmed, err
 }
@@ -132,31 +117,31 @@ func (c *unitCancellation) awaitEnd(ctx context.Context) (err error) {
 
 func (c *unitCancellation) showOutcome(obstacles gridclient.StopObstacles) {
 	if accepted := c.matching(func(u job.Unit) bool { return u.Status == ledger.Accepted }); len(accepted) > 0 {
-		c.say("%s had already succeeded", c.describe(accepted))
+		c.con.say("%s had already succeeded", c.describe(accepted))
 	}
 	if failed := c.matching(func(u job.Unit) bool { return !isOpen(u) && u.Status != ledger.Accepted && !u.Stopped }); len(failed) > 0 {
-		c.say("%s had already failed", c.describe(failed))
+		c.con.say("%s had already failed", c.describe(failed))
 	}
 	if stopped := c.matching(func(u job.Unit) bool { return !isOpen(u) && u.Stopped }); len(stopped) > 0 {
-		c.say("stopped %s", c.describe(stopped))
+		c.con.say("stopped %s", c.describe(stopped))
 	}
 	if ran := c.matching(func(u job.Unit) bool { return u.Stopped && !u.Outcome.IsZero() }); len(ran) > 0 && c.job.CheckReadable() == nil {
-		c.hint(fmt.Sprintf("gridctl logs %s %d shows the output so far", c.job.ID().Short(), ran[0]))
+		c.con.hint(fmt.Sprintf("gridctl logs %s %d shows the output so far", c.job.ID().Short(), ran[0]))
 	}
 	if obstacles.OlderSteward {
-		c.notify(notice.Warningf("an older gridagent schedules this job and counts stops as failures, so it may slow down or hold the job").
+		c.con.notify(notice.Warningf("an older gridagent schedules this job and counts stops as failures, so it may slow down or hold the job").
 			WithHint("if the job is held, continue it with: gridctl release " + c.job.ID().Short()))
 	}
 	switch open := c.matching(isOpen); {
 	case len(open) == 0:
 	case obstacles.NoReporter:
-		c.say("%s will be stopped when a PC of the job is online", c.describe(open))
+		c.con.say("%s will be stopped when a PC of the job is online", c.describe(open))
 	case obstacles.OlderAgents:
-		c.say("%s will count as failed in about two minutes", c.describe(open))
-		c.notify(notice.Warningf("some PCs have an older gridagent, which cannot return a stopped unit's output and may keep running it").
+		c.con.say("%s will count as failed in about two minutes", c.describe(open))
+		c.con.notify(notice.Warningf("some PCs have an older gridagent, which cannot return a stopped unit's output and may keep running it").
 			WithHint(fmt.Sprintf("save the output now with: gridctl logs %s %d", c.job.ID().Short(), open[0])))
 	default:
-		c.say("%s will be stopped in about two minutes", c.describe(open))
+		c.con.say("%s will be stopped in about two minutes", c.describe(open))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newClearFaultsCommand(a *app) *cobra.Command {
+func newClearFaultsCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:   "clear-faults MACHINE...",
 		Short: "Remove the faulty mark of repaired machines (operators)",
@@ -19,13 +19,13 @@ func newClearFaultsCommand(a *app) *cobra.Command {
 		Example: "  gridctl clear-faults pc-0142",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withGrid(cmd.Context(), func(g *gridclient.Client) error { return a.clearFaults(cmd.Context(), g, args) })
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return clearFaults(cmd.Context(), con, g, args) })
 		},
 	}
 }
 
-func (a *app) clearFaults(ctx context.Context, g *gridclient.Client, names []string) error {
-	machines, err := a.findEnrolled(ctx, g, "clear-faults", names)
+func clearFaults(ctx context.Context, con *Console, g *gridclient.Client, names []string) error {
+	machines, err := findEnrolled(ctx, con, g, "clear-faults", names)
 	if err != nil {
 		return err
 	}
@@ -38,9 +38,9 @@ func (a *app) clearFaults(ctx context.Context, g *gridclient.Client, names []str
 			return err
 		}
 		if reply.GetCleared() == 0 {
-			a.say("%s was not marked as faulty", m.label())
+			con.say("%s was not marked as faulty", m.label())
 		} else {
-			a.say("%s is no longer marked as faulty", m.label())
+			con.say("%s is no longer marked as faulty", m.label())
 		}
 	}
 	return nil

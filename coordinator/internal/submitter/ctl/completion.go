@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -48,18 +49,24 @@ func newCompletionCommand() *cobra.Command {
 	}
 }
 
+// completer completes the arguments that need a login.
+type completer struct {
+	con   *Console
+	login *Login
+}
+
 // completeArguments gives every verb completion of the arguments that its Use names.
-func (a *app) completeArguments(root *cobra.Command) {
-	mustComplete(root.RegisterFlagCompletionFunc(contextFlag, a.completeContexts))
+func (c completer) completeArguments(root *cobra.Command) {
+	mustComplete(root.RegisterFlagCompletionFunc(contextFlag, c.completeContexts))
 	for _, verb := range commands(root) {
 		switch _, usage, _ := strings.Cut(verb.Use, " "); {
 		case verb.ValidArgsFunction != nil || len(verb.ValidArgs) > 0:
 		case strings.Contains(usage, "JOB"):
-			verb.ValidArgsFunction = a.completeJobs
+			verb.ValidArgsFunction = c.completeJobs
 		case strings.Contains(usage, "job.yaml"):
 			verb.ValidArgsFunction = completeJobFile
 		case strings.Contains(usage, "NAME"):
-			verb.ValidArgsFunction = a.completeContexts
+			verb.ValidArgsFunction = c.completeContexts
 		default:
 			verb.ValidArgsFunction = cobra.NoFileCompletions
 		}
@@ -104,19 +111,19 @@ func completeVerbs(cmd *cobra.Command, args []string, _ string) ([]string, cobra
 }
 
 // completeContexts is of --context, where the verb may have arguments, and of verbs that take a context.
-func (a *app) completeContexts(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if a.settle(cmd, nil) != nil {
+func (c completer) completeContexts(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if settle(c.con, c.login, cmd) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	names, err := a.contextWords()
+	names, err := c.login.contextWords()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-func (a *app) contextWords() ([]string, error) {
-	l, err := a.openLogins()
+func (login *Login) contextWords() ([]string, error) {
+	l, err := login.openLogins()
 	if err != nil {
 		return nil, err
 	}
@@ -130,14 +137,14 @@ func (a *app) contextWords() ([]string, error) {
 
 // completeJobs offers the names of a person's jobs and their IDs. Whatever goes wrong, it offers none: this is
 // no place for messages.
-func (a *app) completeJobs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+func (c completer) completeJobs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	several := strings.Contains(cmd.Use, "JOB...")
-	if len(args) > 0 && !several || a.settle(cmd, nil) != nil {
+	if len(args) > 0 && !several || settle(c.con, c.login, cmd) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 	defer cancel()
-	words, err := a.jobWords(ctx)
+	words, err := jobWords(ctx, c.login)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -147,8 +154,8 @@ func (a *app) completeJobs(cmd *cobra.Command, args []string, _ string) ([]strin
 	}), cobra.ShellCompDirectiveNoFileComp
 }
 
-func (a *app) jobWords(ctx context.Context) (words []string, err error) {
-	g, err := a.openGrid(ctx)
+func jobWords(ctx context.Context, login *Login) (words []string, err error) {
+	g, err := login.openGrid(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +168,7 @@ func (a *app) jobWords(ctx context.Context) (words []string, err error) {
 	seen := map[string]bool{}
 	for _, j := range slices.Backward(recent) {
 		m := j.Manifest
-		about := fmt.Sprintf("%s, %s", wording.Minute(m.Created), count(m.Units, "unit"))
+		about := fmt.Sprintf("%s, %s", wording.Minute(m.Created), program.Count(m.Units, "unit"))
 		if !seen[m.Name] {
 			words = append(words, clean(m.Name)+"\t"+about)
 		}

@@ -13,7 +13,7 @@ import (
 	"idlegrid/jobs"
 )
 
-func newContextCommand(a *app) *cobra.Command {
+func newContextCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
 		Short: "List your logins, and choose between them",
@@ -23,9 +23,9 @@ func newContextCommand(a *app) *cobra.Command {
 			"  gridctl context use work\n" +
 			"  gridctl status --context work",
 		Args: knownVerb,
-		RunE: func(*cobra.Command, []string) error { return a.listContexts() },
+		RunE: func(*cobra.Command, []string) error { return listContexts(con, login) },
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:     "use NAME",
@@ -33,14 +33,14 @@ func newContextCommand(a *app) *cobra.Command {
 			Long:    "use selects the context that commands use by default.",
 			Example: "  gridctl context use work",
 			Args:    exactly("NAME"),
-			RunE:    func(_ *cobra.Command, args []string) error { return a.useContext(args[0]) },
+			RunE:    func(_ *cobra.Command, args []string) error { return useContext(con, login, args[0]) },
 		},
-		newContextRemoveCommand(a),
+		newContextRemoveCommand(con, login),
 	)
 	return cmd
 }
 
-func newContextRemoveCommand(a *app) *cobra.Command {
+func newContextRemoveCommand(con *Console, login *Login) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
@@ -51,14 +51,16 @@ func newContextRemoveCommand(a *app) *cobra.Command {
 			"Removing the current context needs --force.",
 		Example: "  gridctl context remove work",
 		Args:    exactly("NAME"),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.removeContext(cmd.Context(), args[0], force) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return removeContext(cmd.Context(), con, login, args[0], force)
+		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if it is the current one")
 	return cmd
 }
 
-func (a *app) listContexts() error {
-	l, err := a.openLogins()
+func listContexts(con *Console, login *Login) error {
+	l, err := login.openLogins()
 	if err != nil {
 		return err
 	}
@@ -72,18 +74,18 @@ func (a *app) listContexts() error {
 	for _, v := range all {
 		d.rows, d.names = append(d.rows, v.row()), append(d.names, v.Name)
 		if v.Problem != "" {
-			a.say("context %s cannot be used: %s", v.Name, clean(v.Problem))
+			con.say("context %s cannot be used: %s", v.Name, v.Problem)
 		}
 	}
 	switch {
 	case len(all) == 0:
-		a.say("you are not logged in to a grid")
-		a.hint("run `gridctl login TOKEN` with the token that the operator gave you")
+		con.say("you are not logged in to a grid")
+		con.hint("run `gridctl login TOKEN` with the token that the operator gave you")
 	case !slices.ContainsFunc(all, func(v contextView) bool { return v.Current }):
-		a.say("none of them is the current one, which is %s", l.current)
-		a.hint("gridctl context use " + all[0].Name)
+		con.say("none of them is the current one, which is %s", l.current)
+		con.hint("gridctl context use " + all[0].Name)
 	}
-	return a.show(d)
+	return con.show(d)
 }
 
 func (v contextView) row() []string {
@@ -97,8 +99,8 @@ func (v contextView) row() []string {
 	return []string{mark, v.Name, v.Role, id, strings.Join(v.Coordinators, " "), until, v.Owner, grid, v.Folder}
 }
 
-func (a *app) useContext(name string) error {
-	l, err := a.openLogins()
+func useContext(con *Console, login *Login, name string) error {
+	l, err := login.openLogins()
 	if err != nil {
 		return err
 	}
@@ -108,12 +110,12 @@ func (a *app) useContext(name string) error {
 	if err := l.use(name); err != nil {
 		return err
 	}
-	a.say("the current context is %s", name)
+	con.say("the current context is %s", name)
 	return nil
 }
 
-func (a *app) removeContext(ctx context.Context, name string, force bool) error {
-	l, err := a.openLogins()
+func removeContext(ctx context.Context, con *Console, login *Login, name string, force bool) error {
+	l, err := login.openLogins()
 	if err != nil {
 		return err
 	}
@@ -127,13 +129,13 @@ func (a *app) removeContext(ctx context.Context, name string, force bool) error 
 	}
 	if v.ID != "" { // A damaged login has no usable key.
 		if err := node.Resign(ctx, l.folder(name)); err != nil {
-			a.say("a copy of this login may still have access, because its key could not be revoked: %s", clean(err.Error()))
-			a.hint("the operator can revoke it, which also ends its jobs: gridcoordinator revoke " + v.ID[:8])
+			con.say("a copy of this login may still have access, because its key could not be revoked: %s", err.Error())
+			con.hint("the operator can revoke it, which also ends its jobs: gridcoordinator revoke " + v.ID[:8])
 		}
 	}
 	if err := l.remove(name); err != nil {
 		return fmt.Errorf("remove context %s: %w", name, err)
 	}
-	a.say("removed context %s", name)
+	con.say("removed context %s", name)
 	return nil
 }

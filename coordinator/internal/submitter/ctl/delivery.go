@@ -9,76 +9,126 @@ import (
 	"os"
 	"strings"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/coordinator/internal/submitter/verify"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 )
 
-// delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
-type delivery struct {
-	*app
-	*deliver.Report
+// request describes a delivery. Only the options are required.
+type request struct {
 	options  resultsOptions
-	combiner deliver.Combiner // nil if there is no combine step
-
-	manifest         *manifest.Manifest
-	job              *job.Job   // nil unless the results come from the grid
-	loaded           *loadedJob // nil unless the job.yaml was read
-	observedWarnings int
-	// failureHint returns the hint for a unit that has failed on this machine. It is optional.
+	combiner deliver.Combiner // for a job on the grid, it replaces the submitted combine step
+	draft    *draft.Draft     // if this command has read the job
+	adviser  *draft.Adviser   // for a job without a draft; by default one for a job.yaml
+	claim    *pending.Claim   // if the command can be resumed
+	// failureHint returns the hint for a unit that has failed on this machine.
 	failureHint func(unit uint64) string
-
-	waiting *waitDisplay // nil unless the results come from the grid
 }
 
-// deliverJob delivers the results of a submitted job. loaded may be nil.
-func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, loaded *loadedJob) (err error) {
+// delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
+type delivery struct {
+	con *Console
+	request
+	*deliver.Report
+	manifest *manifest.Manifest
+
+	// These are nil unless the results come from the grid.
+	login   *Login
+	job     *job.Job
+	waiting *waitDisplay
+}
+
+func newDelivery(con *Console, r request, m *manifest.Manifest) *delivery {
+	if r.draft != nil {
+		r.adviser = r.draft.Adviser
+	} else if r.adviser == nil {
+		r.adviser = draft.NewAdviser(draft.FileForm, con.notify)
+	}
+	return &delivery{con: con, request: r, manifest: m}
+}
+
+// deliverLocal delivers results that are on this machine, or that it computes. It returns the stage at which it has ended.
+func deliverLocal(ctx context.Context, con *Console, source deliver.Source, m *manifest.Manifest, r request, hooks deliver.Hooks) (deliver.Stage, error) {
+	d := newDelivery(con, r, m)
+	err := d.run(ctx, source, hooks)
+	return d.Stage, err
+}
+
+// deliverJob delivers the results of a submitted job. It cancels a job with a temporary folder if no PC has its command. Other jobs
+// keep waiting, because the operator may install the command.
+func deliverJob(ctx context.Context, con *Console, login *Login, j *job.Job, r request) error {
 	if err := j.CheckReadable(); err != nil {
 		return err
 	}
-	o.Dir = cmp.Or(o.Dir, defaultDir(j.Manifest()))
-	if o.Seal == deliver.SealAsk && !a.mayAsk() {
-		o.Seal = deliver.SealNever
+	d := newDelivery(con, r, j.Manifest())
+	d.login, d.job = login, j
+	d.options.Dir = cmp.Or(d.options.Dir, deliver.DefaultDir(j.Manifest()))
+	if d.options.Seal == deliver.SealAsk && !con.mayAsk() {
+		d.options.Seal = deliver.SealNever
 	}
-	d := &delivery{app: a, options: o, manifest: j.Manifest(), job: j, loaded: loaded, combiner: deliver.CombineSubmitted(j)}
-	if o.combine != "" { // Its mistakes should show before the wait.
-		corrected, err := a.loadJob(ctx, o.combine)
-		if err != nil {
-			return err
-		}
-		if d.combiner = deliver.CombineLocal(corrected.build, corrected.plan); d.combiner == nil {
-			return jobs.Errorf(jobs.Invalid, "--combine: %s has no combine step", o.combine)
-		}
+	if d.combiner == nil {
+		d.combiner = deliver.CombineSubmitted(j)
 	}
-	d.waiting = a.newWaitDisplay(j, o)
+	waitCtx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	if d.waiting = newWaitDisplay(con, d.waitOptions(stop)); !d.options.Wait {
+		d.waiting.showDownload()
+	}
 	defer d.waiting.close()
-	return d.runOnGrid(ctx, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: a.printFollowed})
+	err := d.run(waitCtx, deliver.Grid{Job: j}, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: d.printFollowed})
+	if missing, gaveUp := errors.AsType[*missingCommandError](context.Cause(waitCtx)); gaveUp && err != nil {
+		return d.cancelForMissingCommand(ctx, missing)
+	}
+	return err
+}
+
+// waitOptions configures the display of the wait. stop ends that wait.
+func (d *delivery) waitOptions(stop context.CancelCauseFunc) waitOptions {
+	o := waitOptions{downloads: &d.job.Client().Downloads, quiet: d.options.Follow, keyNote: d.adviser.KeyNote}
+	if d.claim != nil {
+		o.resumeCommand = d.continueCommand()
+	}
+	if replay := d.options.replay; replay != nil {
+		o.replaysErrors, o.unitName = true, func(unit uint64) string { return brief(replay.Units.Command(unit)) }
+	}
+	o.giveUp = func(s gridclient.Status) bool {
+		hopeless := d.options.Temporary && s.CommandMissing && s.Done() == 0 // Cancelling would delete the finished units.
+		if hopeless {
+			stop(&missingCommandError{s.Waiting})
+		}
+		return hopeless
+	}
+	return o
 }
 
 // run delivers the results, reports on them, and seals the job if that is wanted.
 func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver.Hooks) (err error) {
-	checks := checkProgress{app: d.app}
-	hooks.Stdout, hooks.Stderr, hooks.Notify = d.output(d.stdout), d.output(d.stderr), d.notify
-	for _, output := range []io.Writer{d.stdout, d.stderr} {
+	checks := checkProgress{con: d.con}
+	hooks.Stdout, hooks.Stderr, hooks.Notify = d.con.output(d.con.stdout), d.con.output(d.con.stderr), d.con.notify
+	for _, output := range []io.Writer{d.con.stdout, d.con.stderr} {
 		if file, ok := output.(*os.File); ok {
 			hooks.OutputFiles = append(hooks.OutputFiles, file)
 		}
 	}
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
-	if hooks.OnMissing = d.warnOfObserved; d.loaded != nil {
-		hooks.Review = d.loaded.Review
+	if hooks.OnMissing = d.adviser.WarnOfObserved; d.draft != nil {
+		hooks.Review = d.draft.Review
 	}
-	if d.oneLine != nil {
-		hooks.Replay = d.oneLine.replay
-		if isTerminal(d.stderr) { // A file or a pipe gets all that a direct run would write.
-			d.oneLine.shownErrors = map[jobs.Digest]bool{}
+	if replay := d.options.replay; replay != nil {
+		hooks.Replay = replay.writeUnit
+		if isTerminal(d.con.stderr) { // A file or a pipe gets all that a direct run would write.
+			replay.shownErrors = map[jobs.Digest]bool{}
 		}
 	}
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
@@ -91,7 +141,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 		return d.explainFill(err)
 	}
 	incomplete := d.showUnits(ctx)
-	d.showLacking(d.Lacking)
+	d.adviser.WarnOfLacking(d.Lacking, d.manifest.Group.NameOrEmpty())
 	d.hintAtUnobserved()
 	needsChange := d.showReview(ctx)
 	if d.Stage == deliver.Verifying || d.Verification != nil {
@@ -123,7 +173,7 @@ func (d *delivery) explainFill(err error) error {
 		return jobs.WithHint(err, "get the results into another folder: %s", elsewhere.fetchCommand(d.job))
 	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err), errors.Is(err, gridclient.ErrKeepersOff): // The same command would fail again.
 		return err
-	case d.waiting.state == gridclient.StateHeld && !d.waiting.stranded:
+	case d.isHeld() && !d.waiting.stranded:
 		return jobs.WithHint(err, "the job is held, so continue it with: %s", d.afterRelease(d.continueCommand()))
 	case d.options.Wait && !d.waiting.over:
 		return jobs.WithHint(err, "the job keeps running, so get its results with: %s", d.continueCommand())
@@ -140,19 +190,19 @@ func (d *delivery) afterRelease(command string) string {
 func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	d.showUnitWarnings(ctx)
 	if d.FailuresWithoutOutput > 0 {
-		d.warnf("the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
+		d.con.warnf("the output of %s could not be fetched", program.Count(d.FailuresWithoutOutput, "failed unit"))
 		if d.job.Ended() == "" {
-			d.hint("its PCs may be off, so try to fetch it later: " + d.continueCommand())
+			d.con.hint("its PCs may be off, so try to fetch it later: " + d.continueCommand())
 		}
 	}
-	if allQuiet := d.hintAtSuccessCodes(); (d.loaded == nil && d.claim == nil) || len(d.FailureTail) == 0 {
+	if allQuiet := d.hintAtSuccessCodes(); (d.draft == nil && d.claim == nil) || len(d.FailureTail) == 0 {
 		return allQuiet
 	}
 	if len(d.Notices.MissingRPackages) > 0 && len(rlibrary.MissingIn(d.FailureTail)) > 0 {
 		return true
 	}
 	advice := d.failureAdvice(ctx)
-	d.hint(d.adviceText(advice))
+	d.con.hint(d.adviser.FailureHint(advice))
 	return advice.Cause != ""
 }
 
@@ -164,7 +214,7 @@ func (d *delivery) showVerification(result *job.Verification, err error) error {
 	}
 	if result != nil {
 		v := newVerifyView(d.job, result)
-		d.say("%s", clean(strings.Join(v.lines(), "\n")))
+		d.con.say("%s", strings.Join(v.lines(), "\n"))
 		failure := v.failure(again)
 		if failure == nil {
 			return err
@@ -173,16 +223,16 @@ func (d *delivery) showVerification(result *job.Verification, err error) error {
 	}
 	switch {
 	case d.options.NoFolder:
-		d.say("nothing was written, because the results are not verified")
+		d.con.say("nothing was written, because the results are not verified")
 	case d.Stage == deliver.Verifying && (d.Staged || d.options.Any() || d.combiner != nil):
-		d.say("nothing was replaced, exported or combined")
+		d.con.say("nothing was replaced, exported or combined")
 		fallthrough
 	default:
-		d.say("not sealed: the results in %s are not verified", d.Dir)
+		d.con.say("not sealed: the results in %s are not verified", d.Dir)
 	}
 	if !faulty && d.job.Ended() == "" {
-		d.say("to verify again: %s", again)
-		d.say("to use the results anyway%s: %s", d.options.overwriteCaveat(), d.unverifiedCommand())
+		d.con.say("to verify again: %s", again)
+		d.con.say("to use the results anyway%s: %s", d.options.overwriteCaveat(), d.unverifiedCommand())
 	}
 	return err
 }
@@ -197,26 +247,26 @@ func (d *delivery) unverifiedCommand() string {
 // showCombined prints the output of the combine step. err is that of the delivery.
 func (d *delivery) showCombined(ctx context.Context, err error) error {
 	if c := d.Combined; c != nil {
-		if d.isDocument() {
+		if d.con.isDocument() {
 			c.Outcome.Stdout = nil
 		}
-		err = errors.Join(err, d.printOutput(c.Result, logsOptions{}), d.showRunWarnings("the combine step", c.Result))
+		err = errors.Join(err, printOutput(d.con, c.Result, streams{}), showRunWarnings(d.con, "the combine step", c.Result))
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.options.combine == "" && ctx.Err() == nil:
-		d.say("to run a corrected combine step on these results: gridctl results %s%s%s",
-			d.job.ID().Short(), d.options.folderArguments(d.job), d.options.combineArguments("job.yaml", d.allow))
+		d.con.say("to run a corrected combine step on these results: gridctl results %s%s%s",
+			d.job.ID().Short(), d.options.folderArguments(d.job), d.options.combineArguments("job.yaml"))
 	case err != nil:
 	case d.Combined != nil:
 		for _, file := range d.Combined.Files[:min(len(d.Combined.Files), maxListed)] {
-			d.say("wrote %s", clean(file))
+			d.con.say("wrote %s", file)
 		}
 		if more := len(d.Combined.Files) - maxListed; more > 0 {
-			d.say("and %d more files", more)
+			d.con.say("and %d more files", more)
 		}
-		d.say("combined: %s", d.Combined.Dir)
+		d.con.say("combined: %s", d.Combined.Dir)
 	case d.combiner != nil && !d.options.NoFolder:
-		d.say("not combined: pass --partial to combine the results that exist")
+		d.con.say("not combined: pass --partial to combine the results that exist")
 	}
 	return err
 }
@@ -229,12 +279,12 @@ func (d *delivery) seal(ctx context.Context) (err error) {
 	case deliver.SealSoon, deliver.SealNow:
 		seal = true
 	case deliver.SealAsk:
-		if seal, err = d.ask(ctx, fmt.Sprintf("everything is in %s. Seal the job, so that the agents may delete their copies?", d.Dir), false); err != nil {
+		if seal, err = d.con.ask(ctx, fmt.Sprintf("everything is in %s. Seal the job, so that the agents may delete their copies?", d.Dir), false); err != nil {
 			return err
 		}
 	}
 	if d.Verification == nil && (!seal || !d.Steps.VerifyBeforeSeal) {
-		d.noteUnverified(d.job)
+		noteUnverified(d.con, d.job)
 	}
 	switch {
 	case d.job.Ended() != "" || d.options.NoFolder:
@@ -242,13 +292,13 @@ func (d *delivery) seal(ctx context.Context) (err error) {
 	case seal:
 		return d.publishSeal(ctx)
 	case d.options.Partial && d.options.Seal == deliver.SealSoon:
-		d.say("not sealed: --partial never seals a job")
+		d.con.say("not sealed: --partial never seals a job")
 	}
 	return nil
 }
 
 func (d *delivery) publishSeal(ctx context.Context) error {
-	checks, id := checkProgress{app: d.app}, d.job.ID().Short()
+	checks, id := checkProgress{con: d.con}, d.job.ID().Short()
 	sealed, err := deliver.Seal(ctx, d.job, d.Steps.VerifyBeforeSeal, checks.update)
 	if checks.close(); sealed.Verifying || sealed.Verification != nil {
 		d.options.Seal = deliver.SealNow // for the hints
@@ -258,45 +308,45 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		d.markEnded(d.job.ID())
+		if d.claim == nil { // Otherwise the record is this command's own.
+			d.login.markEnded(d.job.ID())
+		}
 		if d.Steps.Seal != deliver.SealSoon { // The user has asked for it.
-			d.say("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
+			d.con.say("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
 		}
 		return nil
 	case !d.job.IsOwn():
 		return jobs.WithHint(err, "the results are in %s", d.Dir)
 	}
-	err = jobs.WithHint(err, "the results are in %s, so only repeat the seal: gridctl results %s --seal -d %s", d.Dir, id, argument(d.options.pathFromShell(d.Dir)))
+	err = jobs.WithHint(err, "the results are in %s, so only repeat the seal: gridctl results %s --seal -d %s", d.Dir, id, wording.QuotePath(d.options.pathFromShell(d.Dir)))
 	if d.Steps.Seal == deliver.SealNow || ctx.Err() != nil {
 		return err
 	}
-	d.say("not sealed: %s", clean(err.Error()))
-	d.hint(jobs.HintOf(err))
+	d.con.say("not sealed: %s", err.Error())
+	d.con.hint(jobs.HintOf(err))
 	return nil
 }
 
 // showUnsealed prints the next steps for a job that is not complete.
 func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
-	if d.noteUnverified(d.job); d.job.Ended() != "" {
+	if noteUnverified(d.con, d.job); d.job.Ended() != "" {
 		return
 	}
 	if !d.options.NoFolder && d.options.Seal == deliver.SealNow {
-		d.say("not sealed: not every unit is accepted and written here")
+		d.con.say("not sealed: not every unit is accepted and written here")
 	}
 	hasFailed := func(r results.Row) bool { return r.Status == ledger.Failed }
 	switch {
 	case d.job.IsStranded() && d.Rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted }):
 		if !d.waiting.stranded { // Otherwise the wait has printed this.
-			d.notify(strandedNotice(d.job.ID(), d.job.Manifest().Name))
+			d.con.notify(strandedNotice(d.job.ID(), d.job.Manifest().Name))
 		}
 	case !needsChange && d.job.IsOwn() && d.Rows.Any(hasFailed):
-		d.say("to rerun the failed units%s: %s", d.options.overwriteCaveat(), d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
+		d.con.say("to rerun the failed units%s: %s", d.options.overwriteCaveat(), d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
 	}
 }
 
-func (d *delivery) isHeldOneLine() bool {
-	return d.options.Temporary && d.waiting != nil && d.waiting.state == gridclient.StateHeld
-}
+func (d *delivery) isHeld() bool { return d.waiting != nil && d.waiting.state == gridclient.StateHeld }
 
 // unlessHeld puts the release of a held job before a command that needs its units to run.
 func (d *delivery) unlessHeld(ctx context.Context, command string) string {

@@ -52,10 +52,10 @@ func TestMissingUnits(t *testing.T) {
 		rows := results.NewRows(2)
 		rows.Set(test.row, results.Row{Unit: 1, Status: ledger.Accepted})
 		var out bytes.Buffer
-		d := &delivery{app: &app{stderr: &out}, job: j, Report: &deliver.Report{Dir: "dir", Result: collect.Result{Rows: rows}}}
+		d := &delivery{con: &Console{stderr: &out}, job: j, Report: &deliver.Report{Dir: "dir", Result: collect.Result{Rows: rows}}}
 		d.options.Dir = "dir"
 		err := d.showUnits(t.Context())
-		if exitCode(err) != exitIncomplete || !strings.HasSuffix(err.Error(), test.err) || jobs.HintOf(err) != test.hint || !strings.HasPrefix(out.String(), test.said) {
+		if !isIncomplete(err) || !strings.HasSuffix(err.Error(), test.err) || jobs.HintOf(err) != test.hint || !strings.HasPrefix(out.String(), test.said) {
 			t.Errorf("%s: %v with hint %q, after %q", name, err, jobs.HintOf(err), &out)
 		}
 	}
@@ -64,8 +64,8 @@ func TestMissingUnits(t *testing.T) {
 // The agents go away just as a job is done.
 func TestNobodyToAskForResults(t *testing.T) {
 	j := jobWithoutPeers(storetest.New(t), 1)
-	err := (&app{stderr: t.Output()}).deliverJob(t.Context(), j, resultsOptions{Options: deliver.Options{Dir: "my results"}}, nil)
-	if again := "fetch the missing results with: gridctl results " + j.ID().Short() + ` --wait -d "my results"`; exitCode(err) != exitError || jobs.HintOf(err) != again {
+	err := deliverJob(t.Context(), &Console{stderr: t.Output()}, nil, j, request{options: resultsOptions{Options: deliver.Options{Dir: "my results"}}})
+	if again := "fetch the missing results with: gridctl results " + j.ID().Short() + ` --wait -d "my results"`; jobs.KindOf(err) == jobs.Invalid || isIncomplete(err) || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
 }
@@ -74,7 +74,7 @@ func TestNobodyToAskForResults(t *testing.T) {
 func TestCancelSeveralAgain(t *testing.T) {
 	c := storetest.New(t)
 	list := []*job.Job{jobWithoutPeers(c, 1), jobWithoutPeers(c, 2)}
-	err := (&app{stderr: t.Output()}).cancelJob(t.Context(), list, gridclient.Status{State: gridclient.StateRunning}, true)
+	err := cancelJob(t.Context(), &Console{stderr: t.Output()}, nil, list, gridclient.Status{State: gridclient.StateRunning}, true)
 	if again := "try again: gridctl cancel " + list[0].ID().Short() + " " + list[1].ID().Short(); jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
@@ -94,7 +94,7 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 		tries = append(tries, ledger.Try{Outcome: o.Digest(), From: from})
 	}
 	var stdout, stderr bytes.Buffer
-	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), c.Client, loggedUnit{Place: job.Place{Run: &run}}, tries, logsOptions{})
+	err := printTries(t.Context(), &Console{stdout: &stdout, stderr: &stderr}, c.Client, loggedUnit{Place: job.Place{Run: &run}}, tries, logsOptions{})
 	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "output is unavailable") != 1 {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -76,36 +77,36 @@ func (d *delivery) showUnits(ctx context.Context) error {
 	}
 	switch {
 	case d.Staged && !d.Complete():
-		d.say("the old results stay in %s until the new ones are complete", d.options.Dir)
+		d.con.say("the old results stay in %s until the new ones are complete", d.options.Dir)
 	case d.Replaced && d.job == nil:
-		d.say("the job has changed: its old results in %s are replaced", d.Dir)
+		d.con.say("the job has changed: its old results in %s are replaced", d.Dir)
 	}
 	switch t := listMissing(d.Rows); {
 	case t.failed == t.units && len(t.failures.listed) == 1 && (d.options.Temporary || d.job != nil && d.job.Ended() == ""):
-		return &incompleteError{jobs.Errorf(jobs.Internal, "%d of %s failed (%s)%s", t.failed, count(t.units, "unit"), brief(t.failures.listed[0].reason), place)}
-	case t.accepted()+t.unwritten == 0 && t.failed > 0 && d.isHeldOneLine():
+		return markIncomplete(jobs.Errorf(jobs.Internal, "%d of %s failed (%s)%s", t.failed, program.Count(t.units, "unit"), brief(t.failures.listed[0].reason), place))
+	case t.accepted()+t.unwritten == 0 && t.failed > 0 && d.options.Temporary && d.isHeld():
 		cause := " (" + brief(t.failures.listed[0].reason) + ")"
 		if len(t.failures.listed) > 1 {
-			d.showGroups(t.failures, index)
+			showGroups(d.con, t.failures, index)
 			cause = ""
 		}
-		return &incompleteError{jobs.Errorf(jobs.Internal, "the job is held after %d of %s failed%s%s", t.failed, count(t.units, "unit"), cause, place)}
+		return markIncomplete(jobs.Errorf(jobs.Internal, "the job is held after %d of %s failed%s%s", t.failed, program.Count(t.units, "unit"), cause, place))
 	case t.accepted() < t.units:
-		d.showGroups(t.failures, index)
-		d.showGroups(t.unavailable, index)
-		return &incompleteError{d.explainMissing(ctx, t, place)}
+		showGroups(d.con, t.failures, index)
+		showGroups(d.con, t.unavailable, index)
+		return markIncomplete(d.explainMissing(ctx, t, place))
 	case d.options.Temporary:
 		place = d.exportsText()
 	case d.failureHint != nil: // A local run has named its folder at the start.
 		place = ""
 	}
-	d.say("%s accepted%s", count(d.Rows.Len(), "unit"), place)
+	d.con.say("%s accepted%s", program.Count(d.Rows.Len(), "unit"), place)
 	return nil
 }
 
 func (d *delivery) explainMissing(ctx context.Context, t tally, place string) error {
 	const resubmit = "submit the job again to run the units whose reused results cannot be used"
-	units := count(t.units, "unit")
+	units := program.Count(t.units, "unit")
 	if d.job == nil {
 		if !d.options.Temporary { // The user knows any other folder.
 			place = ""
@@ -116,7 +117,7 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 		}
 		return jobs.WithHint(err, "%s", d.failureHint(t.firstMissing))
 	}
-	d.say("%d of %s accepted%s", t.accepted(), units, place)
+	d.con.say("%d of %s accepted%s", t.accepted(), units, place)
 	id, ended := d.job.ID().Short(), d.job.Ended()
 	if unreported := t.open - t.unwritten; unreported > 0 && ended == "" { // Their reports may be on absent PCs too.
 		t.offline += min(unreported, int(d.job.Status(ctx).Offline))
@@ -125,19 +126,19 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	switch {
 	case t.evicted > 0:
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: an earlier download has %s, which no agent supplies; %d failed, %d open",
-			id, count(t.evicted, "unit"), t.failed, t.open-t.evicted),
-			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", defaultDir(d.job.Manifest()), id, exportArguments(d.options.exportsFromShell()))
+			id, program.Count(t.evicted, "unit"), t.failed, t.open-t.evicted),
+			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", deliver.DefaultDir(d.job.Manifest()), id, exportArguments(d.options.exportsFromShell()))
 	case t.stale > 0:
 		return jobs.WithHint(err, resubmit)
 	case ended != "" && t.unwritten > 0:
-		return jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched", id, ended, count(t.unwritten, "unit"))
+		return jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched", id, ended, program.Count(t.unwritten, "unit"))
 	case ended != "":
 		return jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", id, ended, t.accepted(), units)
 	case t.lost > 0 && d.options.Wait:
-		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost, so submit the job again", count(t.lost, "unit"))
+		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost, so submit the job again", program.Count(t.lost, "unit"))
 	case t.offline > 0:
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: the results of %s are on PCs that are asleep, off or out of reach; %d failed, %d open",
-			id, count(t.offline, "finished unit"), t.failed, t.open-t.offline),
+			id, program.Count(t.offline, "finished unit"), t.failed, t.open-t.offline),
 			"fetch the missing results when those PCs are on: %s", d.continueCommand())
 	case t.unwritten > 0:
 		return jobs.WithHint(err, "fetch the missing results with: %s", d.continueCommand())

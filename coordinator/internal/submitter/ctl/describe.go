@@ -20,7 +20,7 @@ import (
 // maxShards bounds the shards that describe shows one by one.
 const maxShards = 64
 
-func newDescribeCommand(a *app) *cobra.Command {
+func newDescribeCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe JOB",
 		Short: "Show a job's settings, agents and failures",
@@ -28,9 +28,9 @@ func newDescribeCommand(a *app) *cobra.Command {
 			"units failed.",
 		Example: "  gridctl describe tour\n  gridctl describe tour -o yaml",
 		Args:    exactly("JOB"),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.describe(cmd.Context(), args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return runDescribe(cmd.Context(), con, login, args[0]) },
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -100,20 +100,20 @@ type failureView struct {
 	Attempts uint32 `json:"attempts"`
 }
 
-func (a *app) describe(ctx context.Context, name string) error {
+func runDescribe(ctx context.Context, con *Console, login *Login, name string) error {
 	ctx = gridclient.WithoutWaking(ctx)
-	return a.withJobs(ctx, []string{name}, func(_ *gridclient.Client, list []*job.Job) error {
+	return login.withJobs(ctx, []string{name}, func(_ *gridclient.Client, list []*job.Job) error {
 		s := list[0].Status(ctx)
 		v := describeJob(ctx, s)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		for _, problem := range v.Problems {
-			a.say("%s", clean(problem))
+			con.say("%s", problem)
 		}
-		a.note(s)
-		a.noteTiming(s, unitValues(ctx, s.Of))
-		return a.show(data{value: v, sections: v.sections(), names: []string{v.ID}})
+		noteStatus(con, s)
+		noteTiming(con, s, unitValues(ctx, s.Of))
+		return con.show(data{value: v, sections: v.sections(), names: []string{v.ID}})
 	})
 }
 

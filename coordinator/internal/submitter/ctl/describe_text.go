@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -66,7 +67,7 @@ func trialCoverage(j *job.Job) string {
 	case observed == 0:
 		return "no downloaded unit was observed to its end, so a missing file could go unnoticed"
 	default:
-		return fmt.Sprintf("%d of %s checked for missing files", observed, count(j.Label().Units, "unit"))
+		return fmt.Sprintf("%d of %s checked for missing files", observed, program.Count(j.Label().Units, "unit"))
 	}
 }
 
@@ -107,7 +108,7 @@ func (v *describeView) shardRows() [][]string {
 		}
 	}
 	if more := int(v.Manifest.Shards) - len(v.Shards); more > 0 {
-		rows = append(rows, []string{"…", count(more, "shard") + " more"})
+		rows = append(rows, []string{"…", program.Count(more, "shard") + " more"})
 	}
 	return rows
 }

@@ -202,14 +202,13 @@ func (d *desk) runIn(ctx context.Context, term *terminal, command string) transc
 	}
 	bounded, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	a := &app{
-		stdin: cmp.Or[io.Reader](term.stdin, strings.NewReader("")), stdout: &term.stdout, stderr: &term.stderr, format: formatTable, dial: d.login.Dial,
-	}
-	a.args = strings.Fields(args)
-	root := newRoot(a)
-	root.SetArgs(append([]string{"--config", d.login.Login}, a.args...))
+	con := &Console{stdin: cmp.Or[io.Reader](term.stdin, strings.NewReader("")), stdout: &term.stdout, stderr: &term.stderr, format: formatTable}
+	login := newLogin(con)
+	login.dial = d.login.Dial
+	root := newRoot(con, login, strings.Fields(args))
+	root.SetArgs(append([]string{"--config", d.login.Login}, strings.Fields(args)...))
 	err := root.ExecuteContext(bounded)
-	a.finish(err)
+	con.finish(err)
 	r := transcript{command, exitCode(err), term.stdout.text.String(), term.stderr.text.String()}
 	d.t.Logf("$ %s (exit code %d)\n%.300s\n%s", command, r.code, r.stdout, r.stderr)
 	if bounded.Err() != nil && ctx.Err() == nil {

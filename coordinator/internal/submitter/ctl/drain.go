@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newDrainCommand(a *app) *cobra.Command {
+func newDrainCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain MACHINE...",
 		Short: "Take machines out of service (operators)",
@@ -20,12 +21,12 @@ func newDrainCommand(a *app) *cobra.Command {
 		Example: "  gridctl drain pc-0142 3fa94c21",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.setDrained(cmd.Context(), cmd.Name(), args, true)
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, true) })
 		},
 	}
 }
 
-func newUndrainCommand(a *app) *cobra.Command {
+func newUndrainCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain MACHINE...",
 		Short:   "Put drained machines back into service (operators)",
@@ -33,18 +34,13 @@ func newUndrainCommand(a *app) *cobra.Command {
 		Example: "  gridctl undrain pc-0142",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.setDrained(cmd.Context(), cmd.Name(), args, false)
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, false) })
 		},
 	}
 }
 
-func (a *app) setDrained(ctx context.Context, verb string, names []string, drained bool) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
-	machines, err := a.findEnrolled(ctx, g, verb, names)
+func setDrained(ctx context.Context, con *Console, g *gridclient.Client, verb string, names []string, drained bool) error {
+	machines, err := findEnrolled(ctx, con, g, verb, names)
 	if err != nil {
 		return err
 	}
@@ -60,9 +56,9 @@ func (a *app) setDrained(ctx context.Context, verb string, names []string, drain
 		case failure != nil:
 			return err
 		case reply.GetApplied():
-			a.say("%s is %sed", m.label(), verb)
+			con.say("%s is %sed", m.label(), verb)
 		default:
-			a.say("%s is off or unreachable; it will be %sed when it next contacts the coordinator", m.label(), verb)
+			con.say("%s is off or unreachable; it will be %sed when it next contacts the coordinator", m.label(), verb)
 		}
 	}
 	return err

@@ -14,9 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/submitter/estimate"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -25,15 +27,14 @@ import (
 )
 
 type estimateOptions struct {
-	allow     []string // for hints
-	job       string
+	source    jobSource
 	samples   uint64 // 0: as many as the estimate needs
 	budget    time.Duration
 	cores     int
 	poolCores int // 0: ask the grid
 }
 
-func newEstimateCommand(a *app) *cobra.Command {
+func newEstimateCommand(con *Console, login *Login) *cobra.Command {
 	var o estimateOptions
 	cmd := &cobra.Command{
 		Use:   "estimate job.yaml",
@@ -44,13 +45,10 @@ func newEstimateCommand(a *app) *cobra.Command {
 			"no other work. Transfers, interruptions and the combine step are not included.\n\n" +
 			"The energy assumes that PCs are kept awake as long for each CPU-hour as for all jobs of the last seven days.",
 		Example: "  gridctl estimate job.yaml\n  gridctl estimate job.yaml --samples 20 --pool-cores 800",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.estimate(cmd.Context(), o) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runEstimate(cmd.Context(), con, login, o) },
 	}
-	fileFlag(cmd, &o.job)
-	a.allowFlag(cmd)
-	a.envFlag(cmd)
-	a.sendFolderFlag(cmd)
-	a.outputFlag(cmd)
+	o.source.fileFlags(cmd)
+	outputFlag(cmd, &con.format)
 	f := cmd.Flags()
 	f.Uint64Var(&o.samples, "samples", 0, "run exactly this many units (default: as many as needed)")
 	f.DurationVar(&o.budget, "time", time.Minute, "start no more units after this time")
@@ -66,15 +64,14 @@ func (o *estimateOptions) check(m *manifest.Manifest) error {
 	case o.budget < 0:
 		return jobs.Errorf(jobs.Invalid, "--time %s: expected 0 or more", o.budget)
 	case o.poolCores != 0 && o.poolCores < m.UnitCores():
-		return jobs.Errorf(jobs.Invalid, "--pool-cores %d: one unit needs %s", o.poolCores, count(m.UnitCores(), "core"))
+		return jobs.Errorf(jobs.Invalid, "--pool-cores %d: one unit needs %s", o.poolCores, program.Count(m.UnitCores(), "core"))
 	}
 	o.cores = max(o.cores, m.UnitCores())
 	return m.Supported()
 }
 
-func (a *app) estimate(ctx context.Context, o estimateOptions) error {
-	o.allow = a.allow
-	loaded, err := a.loadJob(ctx, o.job)
+func runEstimate(ctx context.Context, con *Console, login *Login, o estimateOptions) error {
+	loaded, err := loadJob(ctx, con, login, o.source)
 	if err != nil {
 		return err
 	}
@@ -82,7 +79,7 @@ func (a *app) estimate(ctx context.Context, o estimateOptions) error {
 	if err := o.check(m); err != nil {
 		return err
 	}
-	sample, err := a.sampleUnits(ctx, loaded, o)
+	sample, err := sampleUnits(ctx, con, loaded, o)
 	if err != nil {
 		return because(ctx, err)
 	}
@@ -91,14 +88,14 @@ func (a *app) estimate(ctx context.Context, o estimateOptions) error {
 		return err
 	}
 	pool := poolFacts{prices: defaults.Costs, pricesAreDefaults: true}
-	if err := a.askPool(ctx, m, &pool); err != nil {
-		a.say("using default prices: %s", clean(err.Error()))
+	if err := login.withGrid(ctx, func(g *gridclient.Client) error { return pool.ask(ctx, g, m) }); err != nil {
+		con.say("using default prices: %s", err.Error())
 	}
 	if o.poolCores > 0 {
 		pool.slots = o.poolCores / m.UnitCores()
 	}
-	a.warnAboutLimits(m, sample)
-	return a.show(newEstimateView(m, sample, pool).data())
+	warnAboutLimits(con, m, sample)
+	return con.show(newEstimateView(m, sample, pool).data())
 }
 
 // poolFacts is what an estimate assumes about the grid.
@@ -109,13 +106,8 @@ type poolFacts struct {
 	awakePerCPU       *float64 // hours for which PCs were recently kept awake for each CPU-hour; nil: unknown
 }
 
-// askPool fills in what the grid reports, and leaves the rest unchanged after an error.
-func (a *app) askPool(ctx context.Context, m *manifest.Manifest, pool *poolFacts) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+// ask fills in what the grid reports, and leaves the rest unchanged after an error.
+func (pool *poolFacts) ask(ctx context.Context, g *gridclient.Client, m *manifest.Manifest) error {
 	group, err := g.GroupOf(ctx, m)
 	if err != nil {
 		return err
@@ -128,7 +120,7 @@ func (a *app) askPool(ctx context.Context, m *manifest.Manifest, pool *poolFacts
 			pool.slots += member.Cores / m.UnitCores()
 		}
 	}
-	reply, err := listAccounts(ctx, g, time.Now().Add(-time.Minute), time.Now())
+	reply, err := g.Accounts(ctx, time.Now().Add(-time.Minute), time.Now())
 	if err != nil {
 		return err
 	}
@@ -147,20 +139,20 @@ func (pool *poolFacts) readAccounts(reply *gridv1.AccountsReply) error {
 	return nil
 }
 
-func (a *app) warnAboutLimits(m *manifest.Manifest, s *estimate.Sample) {
+func warnAboutLimits(con *Console, m *manifest.Manifest, s *estimate.Sample) {
 	switch {
 	case s.Longest <= m.Timeout/2:
 	case m.TimeoutIsDefault:
-		a.warnf("a unit used more than half of the longest timeout, and may exceed it on a slower PC; use smaller units")
+		con.warnf("a unit used more than half of the longest timeout, and may exceed it on a slower PC; use smaller units")
 	default:
-		a.warnf("a unit used more than half of its timeout, and may exceed it on a slower PC; raise timeout")
+		con.warnf("a unit used more than half of its timeout, and may exceed it on a slower PC; raise timeout")
 	}
 	switch {
 	case s.PeakMemory <= m.Memory/10*9:
 	case m.MemoryGrows():
-		a.notify(notice.Hintf("units start with %s and restart if they need more; set memory above the peak to avoid that", bytesText(m.Memory)))
+		con.notify(notice.Hintf("units start with %s and restart if they need more; set memory above the peak to avoid that", bytesText(m.Memory)))
 	default:
-		a.warnf("a unit used more than 90 %% of its memory limit; raise memory")
+		con.warnf("a unit used more than 90 %% of its memory limit; raise memory")
 	}
 }
 
@@ -176,7 +168,7 @@ type sampler struct {
 	sample  estimate.Sample
 }
 
-func (a *app) sampleUnits(ctx context.Context, loaded *loadedJob, o estimateOptions) (_ *estimate.Sample, err error) {
+func sampleUnits(ctx context.Context, con *Console, loaded *loadedJob, o estimateOptions) (_ *estimate.Sample, err error) {
 	job, err := newLocalJob(ctx, loaded)
 	if err != nil {
 		return nil, err
@@ -186,7 +178,7 @@ func (a *app) sampleUnits(ctx context.Context, loaded *loadedJob, o estimateOpti
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closePool()) }()
-	a.say("running a sample of the units on this machine")
+	con.say("running a sample of the units on this machine")
 	if err := pool.Prepare(ctx, job.Staged.Program); err != nil {
 		return nil, err
 	}
@@ -229,8 +221,8 @@ func (s *sampler) measure(ctx context.Context, n uint64) (err error) {
 		return fmt.Errorf("run unit %d: %w", n, err)
 	}
 	if ran.Failure.Failed() {
-		return jobs.WithHint(&incompleteError{fmt.Errorf("unit %d failed: %s", n, ran.Failure)},
-			"gridctl run %s --unit %d shows its output", fileArgument(s.job)+allowArguments(s.allow), n)
+		return jobs.WithHint(markIncomplete(fmt.Errorf("unit %d failed: %s", n, ran.Failure)),
+			"gridctl run %s --unit %d shows its output", s.source.arguments(), n)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/submitter/estimate"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -12,21 +14,21 @@ import (
 
 // estimateView is the output of estimate in JSON.
 type estimateView struct {
-	Name           string          `json:"name"`
-	Units          uint64          `json:"units"`
-	Sampled        uint64          `json:"sampled_units"`
-	CPUHours       float64         `json:"cpu_hours"`
-	Margin         *float64        `json:"cpu_hours_margin"` // a fraction of cpu_hours; null: unknown
-	LongestSeconds float64         `json:"longest_unit_seconds"`
-	PeakMemory     uint64          `json:"peak_memory_bytes"`
-	MemoryLimit    uint64          `json:"memory_limit_bytes"`
-	PoolCores      int             `json:"pool_cores"`
-	FinishSeconds  *float64        `json:"finish_seconds"` // null: no cores are known
-	EnergyKWh      float64         `json:"energy_kwh"`
-	EnergyCost     float64         `json:"energy_cost"`
-	Elsewhere      []elsewhereView `json:"elsewhere"`
-	Currency       string          `json:"currency"`
-	DefaultPrices  bool            `json:"default_prices"` // the coordinator could not be asked
+	Name           string             `json:"name"`
+	Units          uint64             `json:"units"`
+	Sampled        uint64             `json:"sampled_units"`
+	CPUHours       float64            `json:"cpu_hours"`
+	Margin         *float64           `json:"cpu_hours_margin"` // a fraction of cpu_hours; null: unknown
+	LongestSeconds float64            `json:"longest_unit_seconds"`
+	PeakMemory     uint64             `json:"peak_memory_bytes"`
+	MemoryLimit    uint64             `json:"memory_limit_bytes"`
+	PoolCores      int                `json:"pool_cores"`
+	FinishSeconds  *float64           `json:"finish_seconds"` // null: no cores are known
+	EnergyKWh      float64            `json:"energy_kwh"`
+	EnergyCost     float64            `json:"energy_cost"`
+	Elsewhere      []costs.Comparison `json:"elsewhere"`
+	Currency       string             `json:"currency"`
+	DefaultPrices  bool               `json:"default_prices"` // the coordinator could not be asked
 	// AwakeHours is the expected time for which PCs are kept awake, which the energy includes; null: unknown, and not included.
 	AwakeHours *float64 `json:"awake_pc_hours"`
 
@@ -39,15 +41,15 @@ func newEstimateView(m *manifest.Manifest, s *estimate.Sample, pool poolFacts) *
 	if pool.awakePerCPU != nil {
 		spend.Awake = uint64(s.CPUSeconds() * 1e6 * *pool.awakePerCPU)
 	}
-	bill := newSavingsOf(m.Name, spend, pool.prices)
+	bill := pool.prices.Bill(spend)
 	v := &estimateView{
-		Name: m.Name, Units: m.Units, Sampled: s.Count, CPUHours: bill.Useful, LongestSeconds: s.Longest.Seconds(),
+		Name: m.Name, Units: m.Units, Sampled: s.Count, CPUHours: costs.Hours(spend.CPU[ledger.UsefulCPU]), LongestSeconds: s.Longest.Seconds(),
 		PeakMemory: s.PeakMemory, MemoryLimit: m.Memory, memoryLimit: memoryLimitText(m), PoolCores: pool.slots * m.UnitCores(),
-		EnergyKWh: bill.EnergyKWh, EnergyCost: bill.EnergyCost, Elsewhere: bill.Elsewhere,
+		EnergyKWh: bill.KWh, EnergyCost: bill.Cost, Elsewhere: pool.prices.Compare(bill),
 		Currency: pool.prices.Currency, DefaultPrices: pool.pricesAreDefaults,
 	}
 	if pool.awakePerCPU != nil {
-		v.AwakeHours = &bill.Awake
+		v.AwakeHours = new(costs.Hours(spend.Awake))
 	}
 	if margin, known := s.Margin(); known {
 		v.Margin = &margin
@@ -64,10 +66,10 @@ func (v *estimateView) data() data {
 		cpu += fmt.Sprintf(" ± %.0f %%", math.Ceil(*v.Margin*100))
 	}
 	if v.FinishSeconds != nil {
-		finish = fmt.Sprintf("%s on %s, if all of them run this job", roughDuration(*v.FinishSeconds), count(v.PoolCores, "core"))
+		finish = fmt.Sprintf("%s on %s, if all of them run this job", roughDuration(*v.FinishSeconds), program.Count(v.PoolCores, "core"))
 	}
 	rows := [][]string{
-		{"sample", fmt.Sprintf("%d of %s; the longest took %s", v.Sampled, count(v.Units, "unit"), roughDuration(v.LongestSeconds))},
+		{"sample", fmt.Sprintf("%d of %s; the longest took %s", v.Sampled, program.Count(v.Units, "unit"), roughDuration(v.LongestSeconds))},
 		{"CPU-hours", cpu},
 		{"peak memory", fmt.Sprintf("%s per unit; the limit is %s", bytesText(v.PeakMemory), v.memoryLimit)},
 		{"finish time", finish},

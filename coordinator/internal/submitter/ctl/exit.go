@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -22,7 +23,6 @@ const (
 	exitTimeout    = 124
 )
 
-// incompleteError says that a job, or a unit, did not get done although nothing went wrong with gridctl.
 type incompleteError struct{ err error }
 
 func (e *incompleteError) Error() string { return e.err.Error() }
@@ -42,14 +42,12 @@ func withTimeout(ctx context.Context, d time.Duration) (context.Context, context
 }
 
 func exitCode(err error) int {
-	var timeout *timeoutError
-	var incomplete *incompleteError
 	switch {
 	case err == nil:
 		return exitDone
-	case errors.As(err, &timeout):
+	case isTimeout(err):
 		return exitTimeout
-	case errors.As(err, &incomplete):
+	case isIncomplete(err):
 		return exitIncomplete
 	case jobs.KindOf(err) == jobs.Invalid:
 		return exitUsage
@@ -68,19 +66,28 @@ func isClosedOutput(err error) bool {
 }
 
 // report prints an error the way scripts and people expect it.
-func (a *app) report(err error) {
+func (con *Console) report(err error) {
 	if err == nil || isClosedOutput(err) {
 		return
 	}
 	var problems manifest.Problems
 	if errors.As(err, &problems) {
 		for _, p := range problems {
-			a.say("%s", clean(p.Error()))
-			a.hint(p.Hint)
+			con.say("%s", p.Error())
+			con.hint(p.Hint)
 		}
-		a.say("gridctl: %s cannot be used: %s", clean(problems[0].File), count(len(problems), "problem"))
+		con.say("gridctl: %s cannot be used: %s", problems[0].File, program.Count(len(problems), "problem"))
 		return
 	}
-	a.say("gridctl: %s", clean(err.Error()))
-	a.hint(jobs.HintOf(err))
+	con.say("gridctl: %s", err.Error())
+	con.hint(jobs.HintOf(err))
 }
+
+// markIncomplete marks the error of a job, or a unit, that did not get done although nothing went wrong with gridctl.
+func markIncomplete(err error) error { return &incompleteError{err} }
+
+// isIncomplete reports whether an error comes from markIncomplete.
+func isIncomplete(err error) bool { return errors.As(err, new(*incompleteError)) }
+
+// isTimeout reports whether --timeout has caused an error.
+func isTimeout(err error) bool { return errors.As(err, new(*timeoutError)) }

@@ -27,13 +27,12 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{jobs.Errorf(jobs.Unavailable, "nobody is there"), 1, "gridctl: nobody is there\n"},
 		{jobs.WithHint(jobs.Errorf(jobs.Invalid, "bad\x1bflag"), "use another"), 2, "gridctl: bad?flag\nhint: use another\n"},
 		{problems, 2, "job.yaml:3:7: units: is wrong\nhint: write 1\ngridctl: job.yaml cannot be used: 1 problem\n"},
-		{&incompleteError{jobs.WithHint(errors.New("2 failed"), "look")}, 3, "gridctl: 2 failed\nhint: look\n"},
+		{markIncomplete(jobs.WithHint(errors.New("2 failed"), "look")), 3, "gridctl: 2 failed\nhint: look\n"},
 		{fmt.Errorf("run: %w", context.Cause(ctx)), 124, "gridctl: run: ended by --timeout after 1ns\n"},
 	}
 	for _, test := range tests {
 		var out bytes.Buffer
-		a := &app{stderr: &out}
-		a.report(test.err)
+		(&Console{stderr: &out}).report(test.err)
 		if code := exitCode(test.err); code != test.code || out.String() != test.message {
 			t.Errorf("%v: exit code %d and %q, expected %d and %q", test.err, code, out.String(), test.code, test.message)
 		}

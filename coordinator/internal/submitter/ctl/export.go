@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
@@ -38,7 +39,7 @@ func (d *delivery) exportsText() string {
 		written = append(written, d.options.Table)
 	}
 	if c := d.Collected; c != nil && c.Files > 0 {
-		written = append(written, count(c.Files, "file")+" in the current folder")
+		written = append(written, program.Count(c.Files, "file")+" in the current folder")
 	}
 	if len(written) == 0 {
 		return ""
@@ -50,72 +51,72 @@ func (d *delivery) exportsText() string {
 func (d *delivery) showExports() {
 	isNamed := d.options.Temporary && d.Complete() // by exportsText
 	if changes := d.TableChanges; changes != nil {
-		d.showTableChanges(*changes)
+		showTableChanges(d.con, *changes)
 		if !d.options.NoFolder && !isNamed {
-			d.say("wrote %s", d.options.Table)
+			d.con.say("wrote %s", d.options.Table)
 		}
 	}
 	if d.TableKept {
-		d.say("%s was not replaced, because these results are not complete", d.options.Table)
+		d.con.say("%s was not replaced, because these results are not complete", d.options.Table)
 		if d.isResumed() {
-			d.hint("to get a table anyway, move that file away and run: " + d.continueCommand())
+			d.con.hint("to get a table anyway, move that file away and run: " + d.continueCommand())
 		}
 	}
 	if c := d.Collected; c != nil {
 		if !isNamed && (c.Files > 0 || !d.options.Temporary) {
-			d.say("collected %s in %s", count(c.Files, "file"), d.options.Collect)
+			d.con.say("collected %s in %s", program.Count(c.Files, "file"), d.options.Collect)
 		}
 		d.showCollected(*c)
 	}
 }
 
-func (a *app) showTableChanges(c results.Changes) {
+func showTableChanges(con *Console, c results.Changes) {
 	if c.DoubtfulHeader != "" {
-		a.notify(notice.Warningf("the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader).
+		con.notify(notice.Warningf("the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader).
 			WithHint("if the output has no header, name its columns with --columns a,b"))
 	}
 	if c.WithoutRows > 0 {
-		a.say("%s gave no row", count(c.WithoutRows, "unit"))
+		con.say("%s gave no row", program.Count(c.WithoutRows, "unit"))
 	}
 	if c.Escaped > 0 {
-		a.warnf("added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
+		con.warnf("added a leading ' to %s that a spreadsheet would run as a formula", program.Count(c.Escaped, "cell"))
 	}
 	if c.Binary > 0 {
-		a.warnf("replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
+		con.warnf("replaced bytes that are not UTF-8 text in %s", program.Count(c.Binary, "cell"))
 	}
 	if c.Long > 0 {
-		a.warnf("a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
+		con.warnf("a spreadsheet may truncate %s of more than 32,767 characters", program.Count(c.Long, "cell"))
 	}
 	if c.Escaped+c.Binary+c.Long > 0 {
-		a.hint("a .jsonl table has the exact output")
+		con.hint("a .jsonl table has the exact output")
 	}
 }
 
 func (d *delivery) showCollected(c results.Collected) {
 	dir := d.options.Collect
 	if c.Removed > 0 {
-		d.say("removed %s that only the earlier results had from %s", count(c.Removed, "file"), dir)
+		d.con.say("removed %s that only the earlier results had from %s", program.Count(c.Removed, "file"), dir)
 	}
 	for _, w := range c.Withheld[:min(len(c.Withheld), maxListed)] {
-		d.say("not collected: %.200q: %s", w.Path, brief(w.Reason))
+		d.con.say("not collected: %.200q: %s", w.Path, brief(w.Reason))
 	}
 	if more := len(c.Withheld) - maxListed; more > 0 {
-		d.say("and %d more", more)
+		d.con.say("and %d more", more)
 	}
 	d.showOverwritten(c.Unsent)
 	if len(c.Repeated) > 0 {
-		d.notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
-			count(len(c.Repeated), "file"), c.Repeated[0]).
+		d.con.notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
+			program.Count(len(c.Repeated), "file"), c.Repeated[0]).
 			WithHint("if they append to it, print the data instead"))
 	}
 	if len(c.Undeleted) > 0 {
-		d.warnf("the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", count(len(c.Undeleted), "file"), c.Undeleted[0])
+		d.con.warnf("the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", program.Count(len(c.Undeleted), "file"), c.Undeleted[0])
 	}
 	if c.Unlisted > 0 {
-		d.warnf("the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
+		d.con.warnf("the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
 	}
 	if len(c.Stale) > 0 {
-		d.warnf("%s still has %s from earlier results, such as %.200q", dir, count(len(c.Stale), "file"), c.Stale[0])
+		d.con.warnf("%s still has %s from earlier results, such as %.200q", dir, program.Count(len(c.Stale), "file"), c.Stale[0])
 	}
 }
 
@@ -124,21 +125,21 @@ func (d *delivery) showOverwritten(u results.Unsent) {
 	if len(d.Overwritten) == 0 {
 		return
 	}
-	steps, caveat := d.remedyFor(d.Overwritten), fmt.Sprintf(" (%s can then read them)", sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
+	steps, caveat := d.adviser.RemedyFor(d.Overwritten), fmt.Sprintf(" (%s can then read them)", sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
 	if steps == "" {
 		steps, caveat = "add them to the inputs", " (they look private, and a PC can return any name)"
 	}
 	if u.BackupFolder != "" {
 		steps = "copy them back, " + steps
 	}
-	if d.oneLine == nil && d.loaded == nil { // The job may be from another command.
-		steps += " or pass them with --input"
+	if d.draft == nil {
+		steps += d.adviser.OrInputFlag
 	}
 	hint := fmt.Sprintf("if your script reads, appends to or skips existing files, %s%s, and run it again with --replace", steps, caveat)
 	if warning := warnings.OfUnsent(u, d.options.Collect); warning.Text != "" {
-		d.notify(warning.WithHint(hint))
+		d.con.notify(warning.WithHint(hint))
 	} else {
-		d.hint(hint)
+		d.con.hint(hint)
 	}
 }
 
@@ -146,12 +147,12 @@ func (d *delivery) showOverwritten(u results.Unsent) {
 func (d *delivery) explainExport(err error) error {
 	if !errors.Is(err, deliver.ErrWithheld) {
 		if d.job != nil && !d.options.NoFolder && !d.staysResumable(err) {
-			d.say("no unit has to run again: the results are in %s, and gridctl results exports them", d.Dir)
+			d.con.say("no unit has to run again: the results are in %s, and gridctl results exports them", d.Dir)
 		}
 		return err
 	}
 	withheld := d.Collected.Withheld
-	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", count(len(withheld), "file"), d.options.Collect, d.Dir)
+	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", program.Count(len(withheld), "file"), d.options.Collect, d.Dir)
 	replacing := d.options
 	replacing.Replace = true
 	var condition string
@@ -170,4 +171,17 @@ func (d *delivery) explainExport(err error) error {
 		return jobs.WithHint(err, "pass --replace to overwrite the existing files%s", condition)
 	}
 	return jobs.WithHint(err, "to overwrite the existing files%s: %s", condition, replacing.fetchCommand(d.job))
+}
+
+func (d *delivery) printFollowed(unit uint64, p results.Parameters, r *results.Result) error {
+	stdout, err := r.Data().Stdout.Bytes()
+	if err != nil {
+		return err
+	}
+	if d.con.format != formatJSON {
+		_, err := d.con.output(d.con.stdout).Write(stdout)
+		return err
+	}
+	row := results.Row{Unit: unit, Status: r.Status}.WithFailure(r.Failure)
+	return results.WriteJSONLine(d.con.output(d.con.stdout), row, p, stdout)
 }

@@ -46,11 +46,11 @@ func (all *unitGroups) add(unit uint64, status, reason string) {
 }
 
 // showGroups prints one line for each group. index is where the user finds the unlisted units.
-func (a *app) showGroups(all unitGroups, index string) {
+func showGroups(con *Console, all unitGroups, index string) {
 	for _, g := range all.listed {
-		a.say("%s", g)
+		con.say("%s", g)
 	}
 	if all.unlisted > 0 {
-		a.say("and %d more: see %s", all.unlisted, index)
+		con.say("and %d more: see %s", all.unlisted, index)
 	}
 }

@@ -1,11 +1,9 @@
 package ctl
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -22,12 +20,7 @@ import (
 // that does: the pool is as the peer sees it. When the peer does not answer, what the coordinator sees is taken.
 func TestFindPeersLooksPastALonelyOne(t *testing.T) {
 	g := NewEmptyGrid(t)
-	folder := filepath.Join(t.TempDir(), "login")
-	var out bytes.Buffer
-	a := &app{stdout: &out, stderr: &out, format: formatTable, config: folder}
-	if err := a.login(t.Context(), g.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	folder := g.logIn()
 	friend, stop := g.serveView(1)
 	dir, err := os.OpenRoot(folder)
 	if err != nil {
@@ -48,7 +41,7 @@ func TestFindPeersLooksPastALonelyOne(t *testing.T) {
 		{"it does not", g.coordinator.Address(), false, stop},
 	} {
 		step.before()
-		found, err := a.openGrid(t.Context())
+		found, err := gridclient.Open(t.Context(), gridclient.Options{Login: folder})
 		if err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -14,12 +15,22 @@ import (
 // longWait is how long a command waits before it says that the computer may be switched off.
 const longWait = 30 * time.Second
 
+// waitOptions configure a waitDisplay. All are optional.
+type waitOptions struct {
+	downloads     *gridclient.Meter        // set if the results are downloaded during the wait
+	quiet         bool                     // no progress, because the units' output is printed meanwhile
+	resumeCommand string                   // set if the computer may be switched off
+	replaysErrors bool                     // the command prints the units' errors when the job ends
+	unitName      func(unit uint64) string // names a unit in place of its parameters
+	keyNote       string                   // follows a hint that names a key of job.yaml
+	// giveUp reports whether it has ended the wait for a job, whose reason is then not shown.
+	giveUp func(gridclient.Status) bool
+}
+
 // waitDisplay shows the progress of jobs and their notices during a wait, and that of the download once they are over.
 type waitDisplay struct {
-	app          *app
-	downloads    *gridclient.Meter // nil if nothing is downloaded
-	quiet        bool              // no progress, because the units' output is printed meanwhile
-	notices      notices
+	notices
+	con          *Console
 	leaveNoteDue time.Time // when to say that the computer may be switched off; zero if it was said, or is not true
 
 	bar       *progress // nil while none is shown
@@ -28,17 +39,14 @@ type waitDisplay struct {
 	state     string    // of the first job
 	stranded  bool      // likewise
 	over      bool
-
-	furthest progressState // of the bar, since the jobs got their last run
-	runs     int
+	furthest  progressState // of the bar, since the jobs got their last run
+	runs      int
 }
 
-func (a *app) newWaitDisplay(j *job.Job, o resultsOptions) *waitDisplay {
-	w := &waitDisplay{app: a, downloads: &j.Client().Downloads, quiet: o.Follow, notices: notices{collecting: true, oneLine: a.oneLine}}
-	if !o.Wait {
-		w.showDownload()
-	}
-	if a.claim != nil {
+// newWaitDisplay returns a display that shows nothing yet.
+func newWaitDisplay(con *Console, o waitOptions) *waitDisplay {
+	w := &waitDisplay{con: con, notices: notices{waitOptions: o}}
+	if o.resumeCommand != "" {
 		w.leaveNoteDue = time.Now().Add(longWait)
 	}
 	return w
@@ -47,10 +55,10 @@ func (a *app) newWaitDisplay(j *job.Job, o resultsOptions) *waitDisplay {
 func (w *waitDisplay) update(ctx context.Context, s job.Status) { w.updateAll(ctx, []job.Status{s}) }
 
 func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
-	if lines := w.notices.next(ctx, all); len(lines) > 0 && ctx.Err() == nil {
+	if lines := w.next(ctx, all); len(lines) > 0 && ctx.Err() == nil {
 		w.close()
 		for _, line := range lines {
-			w.app.notify(line)
+			w.con.notify(line)
 		}
 	}
 	var statuses []gridclient.Status
@@ -65,7 +73,7 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 	w.noteLongWait()
 	if w.bar == nil && !w.over && !w.quiet {
 		w.close()
-		w.bar = w.app.startProgress("agent", &w.pace)
+		w.bar = w.con.startProgress("agent", &w.pace)
 	}
 	if w.bar != nil {
 		w.bar.Update(w.withoutSetback(gridProgress(statuses...), runs))
@@ -92,12 +100,12 @@ func (w *waitDisplay) noteLongWait() {
 	}
 	w.leaveNoteDue = time.Time{}
 	w.close()
-	w.app.say("you may switch this computer off now, and get the results later with: %s", w.app.resumeCommand(w.app.claim.Job))
+	w.con.say("you may switch this computer off now, and get the results later with: %s", w.resumeCommand)
 }
 
 func (w *waitDisplay) showDownload() {
 	if w.downloads != nil && !w.quiet {
-		w.stopBytes = w.app.showBytes("downloading", w.downloads.Bytes)
+		w.stopBytes = w.con.showBytes("downloading", w.downloads.Bytes)
 	}
 }
 
@@ -112,12 +120,12 @@ func (w *waitDisplay) close() {
 	w.bar, w.stopBytes = nil, nil
 }
 
-// verdict prints the outcome of jobs that are over, and returns an error if one is not complete. A retry does not count beside its
+// showVerdict prints the outcome of jobs that are over, and returns an error if one is not complete. A retry does not count beside its
 // original, whose counts include it.
-func (a *app) verdict(all []job.Status) error {
+func showVerdict(con *Console, all []job.Status) error {
 	incomplete := 0
 	for _, s := range all {
-		a.say("job %s %s", s.Job.Short(), sentence(s.Status))
+		con.say("job %s %s", s.Job.Short(), sentence(s.Status))
 		covers := func(other job.Status) bool { return s.Of.IsRetry() && other.Job == s.Of.ID() }
 		if !s.Complete() && !slices.ContainsFunc(all, covers) {
 			incomplete++
@@ -126,11 +134,11 @@ func (a *app) verdict(all []job.Status) error {
 	if incomplete == 0 {
 		return nil
 	}
-	err := jobs.Errorf(jobs.Internal, "%d of %s not complete", incomplete, count(len(all), "job"))
+	err := jobs.Errorf(jobs.Internal, "%d of %s not complete", incomplete, program.Count(len(all), "job"))
 	if len(all) == 1 {
 		err = jobs.Errorf(jobs.Internal, "job %s is not complete", all[0].Job.Short())
 	}
-	return &incompleteError{err}
+	return markIncomplete(err)
 }
 
 // sentence says what a job has come to, such as "(tour): 12 units accepted, results kept until 2027-01-31".
@@ -146,12 +154,12 @@ func sentence(s gridclient.Status) string {
 	case gridclient.StateUnknown:
 		return text + "no steward answers"
 	case gridclient.StateDone:
-		text += count(s.Units, "unit") + " accepted"
+		text += program.Count(s.Units, "unit") + " accepted"
 	default:
 		text += doneText(s) + " units accepted"
 	}
 	if s.Failed > 0 {
-		text += ", " + count(s.Failed, "unit") + " failed"
+		text += ", " + program.Count(s.Failed, "unit") + " failed"
 	}
 	return text + ", results kept until " + untilText(s.Expires)
 }

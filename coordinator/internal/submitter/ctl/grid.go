@@ -12,17 +12,17 @@ import (
 )
 
 // openGrid connects to the grid with the login of the current context.
-func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
-	l, err := a.openLogins()
+func (login *Login) openGrid(ctx context.Context) (*gridclient.Client, error) {
+	l, err := login.openLogins()
 	if err == nil {
 		err = l.checkCurrent()
 	}
 	if err != nil {
 		return nil, err
 	}
-	notify := func(text string) { a.say("%s", text) }
-	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: a.dial, OnRelay: func() {
-		a.notify(notice.Progressf("some agents cannot be reached from this machine: relaying through the coordinator"))
+	notify := func(text string) { login.con.say("%s", text) }
+	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: login.dial, OnRelay: func() {
+		login.con.notify(notice.Progressf("some agents cannot be reached from this machine: relaying through the coordinator"))
 	}, OnSleepers: notify, OnBusy: notify})
 	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)
@@ -31,8 +31,8 @@ func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
 }
 
 // withGrid calls use with a client of the current context.
-func (a *app) withGrid(ctx context.Context, use func(*gridclient.Client) error) error {
-	g, err := a.openGrid(ctx)
+func (login *Login) withGrid(ctx context.Context, use func(*gridclient.Client) error) error {
+	g, err := login.openGrid(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,9 +40,9 @@ func (a *app) withGrid(ctx context.Context, use func(*gridclient.Client) error) 
 }
 
 // withJob calls use with the whole job that a name leads to.
-func (a *app) withJob(ctx context.Context, name string, use func(*job.Job) error) error {
-	return a.withGrid(ctx, func(g *gridclient.Client) error {
-		j, err := job.Open(ctx, g, name, job.Options{Notify: a.notify})
+func (login *Login) withJob(ctx context.Context, name string, use func(*job.Job) error) error {
+	return login.withGrid(ctx, func(g *gridclient.Client) error {
+		j, err := job.Open(ctx, g, name, job.Options{Notify: login.con.notify})
 		if err != nil {
 			return err
 		}
@@ -51,9 +51,9 @@ func (a *app) withJob(ctx context.Context, name string, use func(*job.Job) error
 }
 
 // withJobs calls use with the named jobs. The name of a retry selects only that retry.
-func (a *app) withJobs(ctx context.Context, names []string, use func(*gridclient.Client, []*job.Job) error) error {
-	return a.withGrid(ctx, func(g *gridclient.Client) error {
-		list, err := job.OpenAll(ctx, g, names, job.Options{KeepRetry: true, Notify: a.notify})
+func (login *Login) withJobs(ctx context.Context, names []string, use func(*gridclient.Client, []*job.Job) error) error {
+	return login.withGrid(ctx, func(g *gridclient.Client) error {
+		list, err := job.OpenAll(ctx, g, names, job.Options{KeepRetry: true, Notify: login.con.notify})
 		if err != nil {
 			return err
 		}
@@ -62,17 +62,17 @@ func (a *app) withJobs(ctx context.Context, names []string, use func(*gridclient
 }
 
 // withMonitor is withJobs for a command that covers all of the user's jobs unless it names some.
-func (a *app) withMonitor(ctx context.Context, names []string, use func(*gridclient.Client, *job.Monitor) error) error {
+func withMonitor(ctx context.Context, con *Console, login *Login, names []string, use func(*gridclient.Client, *job.Monitor) error) error {
 	if len(names) > 0 {
-		return a.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return use(g, job.Watch(g, list)) })
+		return login.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return use(g, job.Watch(g, list)) })
 	}
-	return a.withGrid(ctx, func(g *gridclient.Client) error {
+	return login.withGrid(ctx, func(g *gridclient.Client) error {
 		monitor, err := job.WatchAll(ctx, g)
 		if err != nil {
 			return err
 		}
 		if len(monitor.Jobs()) >= gridclient.MaxListedJobs {
-			a.say("only the newest %d jobs are listed; name an older one to see it", gridclient.MaxListedJobs)
+			con.say("only the newest %d jobs are listed; name an older one to see it", gridclient.MaxListedJobs)
 		}
 		return use(g, monitor)
 	})

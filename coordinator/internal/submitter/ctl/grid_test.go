@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -21,10 +19,7 @@ import (
 // coordinator ends while it gets the files.
 func TestSubmitGoesWrong(t *testing.T) {
 	oneGrid := NewGrid(t)
-	a := &app{stdout: t.Output(), stderr: t.Output(), config: filepath.Join(t.TempDir(), "login")}
-	if err := a.login(t.Context(), oneGrid.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	folder := oneGrid.logIn()
 	dir := t.TempDir()
 	write := func(name, content string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
@@ -38,7 +33,7 @@ func TestSubmitGoesWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := a.openGrid(t.Context())
+	g, err := gridclient.Open(t.Context(), gridclient.Options{Login: folder})
 	if err != nil {
 		t.Fatal(err)
 	}

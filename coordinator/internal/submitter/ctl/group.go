@@ -3,7 +3,6 @@ package ctl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -18,7 +17,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newGroupCommand(a *app) *cobra.Command {
+func newGroupCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
 		Short: "List and change the groups of machines for confidential jobs",
@@ -28,11 +27,11 @@ func newGroupCommand(a *app) *cobra.Command {
 		Args:    knownVerb,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newGroupListCommand(a), newGroupAddCommand(a), newGroupRemoveCommand(a))
+	cmd.AddCommand(newGroupListCommand(con, login), newGroupAddCommand(con, login), newGroupRemoveCommand(con, login))
 	return cmd
 }
 
-func newGroupListCommand(a *app) *cobra.Command {
+func newGroupListCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [GROUP]",
 		Short:   "List groups with their machines and submitters",
@@ -45,10 +44,10 @@ func newGroupListCommand(a *app) *cobra.Command {
 			return exactly("GROUP")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.listGroups(cmd.Context(), strings.Join(args, ""))
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return listGroups(cmd.Context(), con, g, strings.Join(args, "")) })
 		},
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -61,7 +60,7 @@ type groupChange struct {
 }
 
 // command makes cmd read its arguments into c, and then call run with an operator's connection.
-func (c *groupChange) command(a *app, cmd *cobra.Command, run func(context.Context, *gridclient.Client) error) *cobra.Command {
+func (c *groupChange) command(login *Login, cmd *cobra.Command, run func(context.Context, *gridclient.Client) error) *cobra.Command {
 	cmd.Flags().StringArrayVar(&c.submitters, "submitter", nil, "a submitter's `NAME` from their token, or 8 or more digits of their key's ID; repeatable")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -70,16 +69,13 @@ func (c *groupChange) command(a *app, cmd *cobra.Command, run func(context.Conte
 		c.name, c.machines = args[0], args[1:]
 		return manifest.CheckGroupName(c.name)
 	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		g, err := a.openGrid(cmd.Context())
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, g.Close()) }()
-		if g.Identity().Caller().Role != peer.Operator {
-			return errOperatorsOnly("group " + cmd.Name())
-		}
-		return run(cmd.Context(), g)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return login.withGrid(cmd.Context(), func(g *gridclient.Client) error {
+			if g.Identity().Caller().Role != peer.Operator {
+				return errOperatorsOnly("group " + cmd.Name())
+			}
+			return run(cmd.Context(), g)
+		})
 	}
 	return cmd
 }
@@ -104,35 +100,37 @@ func (c *groupChange) flags() (words []string) {
 	return words
 }
 
-func newGroupAddCommand(a *app) *cobra.Command {
+func newGroupAddCommand(con *Console, login *Login) *cobra.Command {
 	var c groupChange
-	cmd := c.command(a, &cobra.Command{
+	cmd := c.command(login, &cobra.Command{
 		Use:   "add GROUP [MACHINE...]",
 		Short: "Add machines and submitters to a group (operators)",
 		Long: "add creates the group if needed, and applies to later jobs. MACHINE is a host name, or six or more digits of an ID, from\n" +
 			"gridctl nodes --all. It may be off. Machines report their own host names, so use the IDs if in doubt. A reinstalled\n" +
 			"PC needs its ID until gridctl replace has retired its old entry.",
 		Example: "  gridctl group add finance pc-0142 3fa94c21 --submitter alice --submitter bob",
-	}, func(ctx context.Context, g *gridclient.Client) error { return a.addToGroup(ctx, g, &c) })
+	}, func(ctx context.Context, g *gridclient.Client) error {
+		return addToGroup(ctx, con, g, &c, login.loginFlags)
+	})
 	cmd.Flags().BoolVar(&c.confirm, "confirm", false, "resume a group that is suspended after the coordinator was restored")
 	return cmd
 }
 
-func newGroupRemoveCommand(a *app) *cobra.Command {
+func newGroupRemoveCommand(con *Console, login *Login) *cobra.Command {
 	var c groupChange
 	var all bool
-	cmd := c.command(a, &cobra.Command{
+	cmd := c.command(login, &cobra.Command{
 		Use:   "remove GROUP [MACHINE...]",
 		Short: "Remove machines, submitters or a whole group (operators)",
 		Long: "remove applies to jobs that are submitted from now on. A removed machine can still read and run earlier jobs; to\n" +
 			"stop that, revoke it or cancel those jobs.",
 		Example: "  gridctl group remove finance pc-0142 --submitter bob\n  gridctl group remove finance --all",
-	}, func(ctx context.Context, g *gridclient.Client) error { return a.removeFromGroup(ctx, g, &c, all) })
+	}, func(ctx context.Context, g *gridclient.Client) error { return removeFromGroup(ctx, con, g, &c, all) })
 	cmd.Flags().BoolVar(&all, "all", false, "remove the whole group")
 	return cmd
 }
 
-func (a *app) addToGroup(ctx context.Context, g *gridclient.Client, c *groupChange) error {
+func addToGroup(ctx context.Context, con *Console, g *gridclient.Client, c *groupChange, loginFlags []string) error {
 	if len(c.machines)+len(c.submitters) == 0 && !c.confirm {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "group add: expected machines or --submitter"), "gridctl nodes --all lists the machines")
 	}
@@ -140,7 +138,7 @@ func (a *app) addToGroup(ctx context.Context, g *gridclient.Client, c *groupChan
 	if err != nil {
 		return err
 	}
-	machines, err := confirmedMachines(matches, "group add "+c.name, append(c.flags(), a.loginFlags...)...)
+	machines, err := confirmedMachines(matches, "group add "+c.name, append(c.flags(), loginFlags...)...)
 	if err != nil {
 		return err
 	}
@@ -152,13 +150,13 @@ func (a *app) addToGroup(ctx context.Context, g *gridclient.Client, c *groupChan
 		return err
 	}
 	for _, m := range machines {
-		a.say("%s is in group %s", m.label(), c.name)
+		con.say("%s is in group %s", m.label(), c.name)
 	}
-	a.summarizeGroup(group)
+	summarizeGroup(con, group)
 	return nil
 }
 
-func (a *app) removeFromGroup(ctx context.Context, g *gridclient.Client, c *groupChange, all bool) error {
+func removeFromGroup(ctx context.Context, con *Console, g *gridclient.Client, c *groupChange, all bool) error {
 	if namesSome := len(c.machines)+len(c.submitters) > 0; namesSome == all {
 		return jobs.Errorf(jobs.Invalid, "group remove: expected either machines and --submitter, or --all")
 	}
@@ -190,14 +188,14 @@ func (a *app) removeFromGroup(ctx context.Context, g *gridclient.Client, c *grou
 		return err
 	}
 	for _, m := range machines {
-		a.say("%s is no longer in group %s", m.label(), c.name)
+		con.say("%s is no longer in group %s", m.label(), c.name)
 	}
 	if all {
-		a.say("group %s is removed", c.name)
+		con.say("group %s is removed", c.name)
 	} else {
-		a.summarizeGroup(group)
+		summarizeGroup(con, group)
 	}
-	return a.warnOfExposedJobs(group.GetExposedJobs())
+	return warnOfExposedJobs(con, group.GetExposedJobs())
 }
 
 func shortJobIDs(ids [][]byte) (short []string, _ error) {
@@ -211,32 +209,32 @@ func shortJobIDs(ids [][]byte) (short []string, _ error) {
 	return short, nil
 }
 
-func (a *app) warnOfExposedJobs(ids [][]byte) error {
+func warnOfExposedJobs(con *Console, ids [][]byte) error {
 	short, err := shortJobIDs(ids)
 	if len(short) > 0 {
-		a.notify(notice.Warningf("the removed machines can still read and run %s: %s", count(len(short), "earlier job"), strings.Join(short, " ")).
+		con.notify(notice.Warningf("the removed machines can still read and run %s: %s", program.Count(len(short), "earlier job"), strings.Join(short, " ")).
 			WithHint("cancelling those jobs stops their units; only gridcoordinator revoke stops a machine from fetching their data"))
 	}
 	return err
 }
 
 // summarizeGroup prints a group's size, and the reasons for which it may not work.
-func (a *app) summarizeGroup(group *gridv1.GroupState) {
+func summarizeGroup(con *Console, group *gridv1.GroupState) {
 	name := clean(group.GetName())
-	a.say("group %s has %s and %s", name, count(len(group.GetMachines()), "machine"), count(len(group.GetSubmitters()), "submitter"))
-	a.warnOfGroup(group)
+	con.say("group %s has %s and %s", name, program.Count(len(group.GetMachines()), "machine"), program.Count(len(group.GetSubmitters()), "submitter"))
+	warnOfGroup(con, group)
 }
 
-func (a *app) warnOfGroup(group *gridv1.GroupState) {
+func warnOfGroup(con *Console, group *gridv1.GroupState) {
 	for _, warning := range gridclient.GroupWarnings(group) {
-		a.warn(warning)
+		con.warn(warning)
 	}
 	if name := clean(group.GetName()); group.GetSuspended() {
-		a.notify(notice.Warningf("group %s is suspended, because the coordinator was restored from a backup or snapshot that may have undone a removal", name).
+		con.notify(notice.Warningf("group %s is suspended, because the coordinator was restored from a backup or snapshot that may have undone a removal", name).
 			WithHint("an operator checks its machines and submitters, and then runs: gridctl group add " + name + " --confirm"))
 	}
 	for _, submitter := range group.GetUnknownSubmitters() {
-		a.warnf("group %s: no submitter has logged in as %q yet; gridcoordinator keys lists the names", clean(group.GetName()), submitter)
+		con.warnf("group %s: no submitter has logged in as %q yet; gridcoordinator keys lists the names", clean(group.GetName()), submitter)
 	}
 }
 
@@ -297,12 +295,7 @@ func (v groupView) rows() (rows [][]string) {
 	return rows
 }
 
-func (a *app) listGroups(ctx context.Context, name string) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+func listGroups(ctx context.Context, con *Console, g *gridclient.Client, name string) error {
 	groups, err := g.Groups(ctx, name)
 	if err != nil {
 		return err
@@ -311,11 +304,11 @@ func (a *app) listGroups(ctx context.Context, name string) (err error) {
 	for _, group := range groups {
 		v := newGroupView(group)
 		views, shown.rows, shown.names = append(views, v), slices.Concat(shown.rows, v.rows()), append(shown.names, v.Name)
-		a.warnOfGroup(group)
+		warnOfGroup(con, group)
 	}
 	if shown.value = views; len(groups) == 0 {
-		a.say("there are no groups for this login")
+		con.say("there are no groups for this login")
 		shown.rows = nil
 	}
-	return a.show(shown)
+	return con.show(shown)
 }

@@ -2,17 +2,17 @@ package ctl
 
 import (
 	"bytes"
-	"slices"
+	"io"
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/wording"
+	"github.com/spf13/cobra"
 )
 
 // TestEveryVerbExplainsItself walks over all commands: each says what it does in a line and at length, shows an
 // example of itself, and stands in a group of the list of verbs.
 func TestEveryVerbExplainsItself(t *testing.T) {
-	root := newRoot(&app{})
+	root := newTestRoot(io.Discard)
 	all := commands(root)
 	if len(all) < 15 {
 		t.Fatalf("%d commands: these are not all", len(all))
@@ -39,9 +39,9 @@ func TestEveryVerbExplainsItself(t *testing.T) {
 
 // TestHelpFits holds that no line of any help is broken by a terminal of 80 columns.
 func TestHelpFits(t *testing.T) {
-	for _, c := range append(commands(newRoot(&app{})), newRoot(&app{})) {
+	for _, c := range append(commands(newTestRoot(io.Discard)), newTestRoot(io.Discard)) {
 		var out bytes.Buffer
-		root := newRoot(&app{stdout: &out, stderr: &out})
+		root := newTestRoot(&out)
 		root.SetArgs(append(strings.Fields(c.CommandPath())[1:], "--help"))
 		if err := root.Execute(); err != nil || out.Len() == 0 {
 			t.Errorf("%s --help: %v, %d bytes", c.CommandPath(), err, out.Len())
@@ -54,13 +54,7 @@ func TestHelpFits(t *testing.T) {
 	}
 }
 
-func TestSuggest(t *testing.T) {
-	known := []string{"status", "submit", "results", "run"}
-	for typed, want := range map[string][]string{
-		"staus": {"status"}, "subm": {"submit"}, "frobnicate": {}, "r": {"results", "run"}, "RUN": {"run"},
-	} {
-		if got := wording.Suggest(typed, known); !slices.Equal(got, want) {
-			t.Errorf("%s: suggests %q, expected %q", typed, got, want)
-		}
-	}
+func newTestRoot(out io.Writer) *cobra.Command {
+	con := &Console{stdout: out, stderr: out}
+	return newRoot(con, newLogin(con), nil)
 }

@@ -9,6 +9,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -27,7 +28,7 @@ func (o *resultsOptions) fetchCommand(j *job.Job) string {
 	}
 	command := "gridctl results " + j.ID().Short() + wait + o.folderArguments(j)
 	if o.combine != "" {
-		command += o.combineArguments(o.combine, o.allow)
+		command += o.combineArguments(o.combine)
 	}
 	if o.Partial {
 		command += " --partial"
@@ -100,8 +101,8 @@ const andThen = ", and then: "
 
 // folderArguments returns the flags that another command needs to use the same folder.
 func (o *resultsOptions) folderArguments(j *job.Job) (flags string) {
-	if dir := o.pathFromShell(o.Dir); dir != "" && dir != defaultDir(j.Manifest()) {
-		flags = " -d " + argument(dir)
+	if dir := o.pathFromShell(o.Dir); dir != "" && dir != deliver.DefaultDir(j.Manifest()) {
+		flags = " -d " + wording.QuotePath(dir)
 	}
 	if o.Replace {
 		flags += " --replace"
@@ -128,12 +129,12 @@ func (o *resultsOptions) exportsFromShell() deliver.Exports {
 }
 
 // combineArguments returns the flags that run the combine step of a job file.
-func (o *resultsOptions) combineArguments(jobFile string, allow []string) string {
-	folders := make([]string, len(allow))
-	for i, dir := range allow {
+func (o *resultsOptions) combineArguments(jobFile string) string {
+	folders := make([]string, len(o.allow))
+	for i, dir := range o.allow {
 		folders[i] = o.pathFromShell(dir)
 	}
-	return " --combine " + argument(o.pathFromShell(jobFile)) + allowArguments(folders)
+	return " --combine " + wording.QuotePath(o.pathFromShell(jobFile)) + allowArguments(folders)
 }
 
 // overwriteCaveat returns a clause for a hint of resume that repeats --replace, or "". Unlike resume, the suggested command does
@@ -149,7 +150,7 @@ func (o *resultsOptions) overwriteCaveat() string {
 func exportArguments(o deliver.Exports) (flags string) {
 	for _, flag := range [][2]string{{"collect", o.Collect}, {"table", o.Table}, {"from", o.From}, {"columns", strings.Join(o.Columns, ",")}} {
 		if flag[1] != "" {
-			flags += " --" + flag[0] + " " + argument(flag[1])
+			flags += " --" + flag[0] + " " + wording.QuotePath(flag[1])
 		}
 	}
 	if o.Rows {

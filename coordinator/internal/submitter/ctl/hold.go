@@ -13,7 +13,7 @@ import (
 	"idlegrid/jobs/record"
 )
 
-func newHoldCommand(a *app) *cobra.Command {
+func newHoldCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:   "hold JOB...",
 		Short: "Start no more units of jobs",
@@ -22,12 +22,12 @@ func newHoldCommand(a *app) *cobra.Command {
 		Example: "  gridctl hold delays",
 		Args:    someJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeControl(cmd.Context(), args, "is held; running units finish", func(c *record.Control, _ gridclient.Status) { c.Held = true })
+			return changeControl(cmd.Context(), con, login, args, "is held; running units finish", func(c *record.Control, _ gridclient.Status) { c.Held = true })
 		},
 	}
 }
 
-func newReleaseCommand(a *app) *cobra.Command {
+func newReleaseCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:   "release JOB...",
 		Short: "Resume held jobs",
@@ -36,14 +36,14 @@ func newReleaseCommand(a *app) *cobra.Command {
 		Example: "  gridctl release delays",
 		Args:    someJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeControl(cmd.Context(), args, "is released", func(c *record.Control, s gridclient.Status) {
+			return changeControl(cmd.Context(), con, login, args, "is released", func(c *record.Control, s gridclient.Status) {
 				c.Held, c.IgnoreFailures = false, c.IgnoreFailures || s.FailureLimit
 			})
 		},
 	}
 }
 
-func newPriorityCommand(a *app) *cobra.Command {
+func newPriorityCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "priority JOB N",
 		Short: "Change the order of your jobs",
@@ -62,20 +62,20 @@ func newPriorityCommand(a *app) *cobra.Command {
 			if err != nil || n < -manifest.MaxPriority || n > manifest.MaxPriority {
 				return jobs.Errorf(jobs.Invalid, "priority %q: expected a whole number from -100 to 100", args[1])
 			}
-			return a.changeControl(cmd.Context(), args[:1], "has priority "+args[1], func(c *record.Control, _ gridclient.Status) { c.Priority = int32(n) })
+			return changeControl(cmd.Context(), con, login, args[:1], "has priority "+args[1], func(c *record.Control, _ gridclient.Status) { c.Priority = int32(n) })
 		},
 	}
 	cmd.Flags().SetInterspersed(false) // Otherwise -5 is a flag.
 	return cmd
 }
 
-func (a *app) changeControl(ctx context.Context, names []string, outcome string, change func(*record.Control, gridclient.Status)) error {
-	return a.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
+func changeControl(ctx context.Context, con *Console, login *Login, names []string, outcome string, change func(*record.Control, gridclient.Status)) error {
+	return login.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
 		for _, s := range job.Statuses(gridclient.WithoutWaking(ctx), list) {
 			if err := s.Of.ChangeControl(ctx, func(c *record.Control) { change(c, s.Status) }); err != nil {
 				return err
 			}
-			a.say("job %s (%s) %s", s.Job.Short(), clean(s.Name), outcome)
+			con.say("job %s (%s) %s", s.Job.Short(), s.Name, outcome)
 		}
 		return nil
 	})

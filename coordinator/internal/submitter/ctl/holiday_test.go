@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -13,22 +13,18 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/jobs"
 )
 
 // TestBackFromAHoliday uses a login whose certificate has ended: the coordinator renews it, and without the
 // coordinator the person learns what is the matter.
 func TestBackFromAHoliday(t *testing.T) {
 	g := NewGrid(t)
-	folder := filepath.Join(t.TempDir(), "login")
-	var out bytes.Buffer
-	a := &app{stdout: &out, stderr: &out, format: formatTable, config: folder}
-	if err := a.login(t.Context(), g.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	folder := g.logIn()
 	first := g.reissue(folder, time.Nanosecond)
-	if err := a.nodes(t.Context()); err != nil {
-		t.Fatalf("%v\n%s", err, out.String())
+	var out bytes.Buffer
+	nodes := func() int { return Main([]string{"nodes", "--config", folder}, nil, &out, &out) }
+	if nodes() != exitDone {
+		t.Fatal(out.String())
 	}
 	if now := loadIdentity(t, folder); !now.Caller().NotAfter.After(first.Caller().NotAfter.Add(24*time.Hour)) || now.ID() != first.ID() {
 		t.Errorf("the certificate of %s ends at %s, it was %s of %s", now.ID(), now.Caller().NotAfter, first.Caller().NotAfter, first.ID())
@@ -46,20 +42,16 @@ func TestBackFromAHoliday(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(folder, "grid.json"), nobody, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err = a.nodes(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "the certificate of this login ended at ") || !strings.Contains(jobs.HintOf(err), "when it runs") {
-		t.Errorf("got %v with hint %q", err, jobs.HintOf(err))
+	if nodes() == exitDone || !regexp.MustCompile(`the certificate of this login ended at .*
+hint: .*when it runs`).Match(out.Bytes()) {
+		t.Errorf("got %s", &out)
 	}
 }
 
 // TestCertificateOfAWait: who waits for a job for days has a new certificate before the old one ends.
 func TestCertificateOfAWait(t *testing.T) {
 	one := NewGrid(t)
-	folder := filepath.Join(t.TempDir(), "login")
-	a := &app{stdout: new(bytes.Buffer), stderr: new(bytes.Buffer), format: formatTable, config: folder}
-	if err := a.login(t.Context(), one.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	folder := one.logIn()
 	time.Sleep(time.Until(one.reissue(folder, time.Second).RenewAt()))
 	g, err := gridclient.New(gridclient.Options{Login: folder})
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -122,25 +122,20 @@ func fetchInventory(ctx context.Context, g *gridclient.Client, command string) (
 	return views, nil
 }
 
-func (a *app) allNodes(ctx context.Context) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+func listEnrolled(ctx context.Context, con *Console, g *gridclient.Client) error {
 	machines, err := fetchInventory(ctx, g, "nodes --all")
 	if err != nil {
 		return err
 	}
 	enrolled := slices.DeleteFunc(slices.Clone(machines), func(m machineView) bool { return m.State == "left" })
-	a.say("%s enrolled", count(len(enrolled), "machine"))
+	con.say("%s enrolled", program.Count(len(enrolled), "machine"))
 	d := data{value: machines, narrow: 8, rows: [][]string{{"ID", "HOST", "CLASS", "OS", "VERSION", "SANDBOX", "WAKE", "STATE", "OWNER", "ADDRESS", "PROBLEMS"}}}
 	unknown := 0
 	for _, m := range machines {
 		state := m.State
 		if m.Gone != "" {
 			state += "," + m.Gone
-			a.say("%s", clean(m.goneText))
+			con.say("%s", m.goneText)
 		}
 		if m.StoreOnly {
 			state += ",store-only"
@@ -150,19 +145,19 @@ func (a *app) allNodes(ctx context.Context) (err error) {
 		}
 		if len(m.Clones) > 0 {
 			state += ",cloned"
-			a.say("the state folder of %s is cloned: %s", m.id.Short(), clean(strings.Join(m.Clones, ", ")))
+			con.say("the state folder of %s is cloned: %s", m.id.Short(), strings.Join(m.Clones, ", "))
 		}
 		if m.faulty {
 			state += ",faulty"
 			for _, f := range m.Faults {
-				a.say("%s", clean(f.description))
+				con.say("%s", f.description)
 			}
 		}
 		if why.IsImpaired(m.Problems) {
 			state += ",impaired"
 		}
 		if m.WakeProblem != "" {
-			a.say("%s", clean(m.WakeProblem))
+			con.say("%s", m.WakeProblem)
 		}
 		if m.Version == "" {
 			unknown++
@@ -174,10 +169,10 @@ func (a *app) allNodes(ctx context.Context) (err error) {
 		d.rows, d.names = append(d.rows, row), append(d.names, m.ID)
 	}
 	for _, note := range problemNotes(machines) {
-		a.say("%s", clean(note))
+		con.say("%s", note)
 	}
 	if unknown > 0 {
-		a.say("no details from %s: older versions of gridagent do not report them", count(unknown, "machine"))
+		con.say("no details from %s: older versions of gridagent do not report them", program.Count(unknown, "machine"))
 	}
-	return a.show(d)
+	return con.show(d)
 }

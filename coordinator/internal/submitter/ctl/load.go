@@ -1,81 +1,94 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
+	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
-	"strings"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
 
-// stdinPath is the job.yaml that comes on standard input.
-const stdinPath = draft.Stdin
+// jobSource is a job as a command line describes it.
+type jobSource struct {
+	draft.Source
+	allow, env []string
+	sendFolder *bool // nil without --send-folder
+	// results and joblog are the destinations of the command's output, which are never sent with the folder.
+	results deliver.Options
+	joblog  string
+	// local is set if only this machine's software counts.
+	local bool
+}
 
-// fileFlag lets the job.yaml of a verb be its argument, or what -f names.
-func fileFlag(cmd *cobra.Command, path *string) {
+// fileFlags adds the flags of contentFlags, and lets the job.yaml be the command's argument or the value of -f.
+func (s *jobSource) fileFlags(cmd *cobra.Command) {
 	const name = "file"
-	cmd.Flags().StringVarP(path, name, "f", "", "`FILE` in place of the argument; - is standard input, with paths relative to the current folder")
+	s.contentFlags(cmd)
+	cmd.Flags().StringVarP(&s.Path, name, "f", "", "`FILE` in place of the argument; - is standard input, with paths relative to the current folder")
 	mustComplete(cmd.MarkFlagFilename(name, "yaml", "yml"))
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		given := cmd.Flags().Changed(name)
 		switch {
 		case given && len(args) > 0:
 			return jobs.Errorf(jobs.Invalid, "%s: one job.yaml, by -f or as argument, not both", cmd.CommandPath())
-		case given && *path != "":
+		case given && s.Path != "":
 			return nil
 		}
 		if err := exactly("job.yaml")(cmd, args); err != nil {
 			return err
 		}
-		*path = args[0]
+		s.Path = args[0]
 		return nil
 	}
 }
 
-// allowFlag lets the submitter name folders into which a job's links may lead.
-func (a *app) allowFlag(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&a.allow, "allow", nil, "let links in the job's folder lead into `DIR`, such as a network drive; may be repeated")
-	mustComplete(cmd.MarkFlagDirname("allow"))
+// contentFlags adds the flags that affect the job's contents.
+func (s *jobSource) contentFlags(cmd *cobra.Command) {
+	allowFlag(cmd, &s.allow)
+	cmd.Flags().StringArrayVar(&s.env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
+	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false prevents that",
+		func(text string) error {
+			send, err := strconv.ParseBool(text)
+			if s.sendFolder = &send; err != nil {
+				return jobs.Errorf(jobs.Invalid, "expected true or false")
+			}
+			return nil
+		})
 }
 
-// envFlag lets the submitter give the units variables.
-func (a *app) envFlag(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&a.env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
+// allowFlag lets the submitter name folders into which a job's links may lead.
+func allowFlag(cmd *cobra.Command, dirs *[]string) {
+	cmd.Flags().StringArrayVar(dirs, "allow", nil, "let links in the job's folder lead into `DIR`, such as a network drive; may be repeated")
+	mustComplete(cmd.MarkFlagDirname("allow"))
 }
 
 // allowArguments returns the flags with which another command can load the same job.
 func allowArguments(dirs []string) (flags string) {
 	for _, dir := range dirs {
-		flags += " --allow " + argument(dir)
+		flags += " --allow " + wording.QuotePath(dir)
 	}
 	return flags
 }
 
-// fileArgument returns how a command line names the job.yaml.
-func fileArgument(path string) string {
-	if path == stdinPath {
-		return "-f -"
+// arguments returns the words with which another command can load the same job.yaml.
+func (s *jobSource) arguments() string {
+	if s.Path == draft.Stdin {
+		return "-f -" + allowArguments(s.allow)
 	}
-	return argument(path)
-}
-
-// argument quotes a path for a suggested command. It prefers double quotes, which every shell understands.
-func argument(path string) string {
-	if strings.ContainsAny(path, "$`\"!") { // A Unix shell interprets these even within double quotes.
-		return program.QuoteArgument(path)
-	}
-	if strings.ContainsAny(path, " \t&;()'*?[{<>|#") {
-		return `"` + path + `"`
-	}
-	return path
+	return wording.QuotePath(s.Path) + allowArguments(s.allow)
 }
 
 // loadedJob is a draft, and its build once it is hashed. The manifest is not to be signed: nobody submits it.
@@ -87,43 +100,57 @@ type loadedJob struct {
 }
 
 // loadJob prepares a job for this machine, and hashes its files.
-func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
-	job, err := a.prepare(ctx, path, draft.RunHere)
+func loadJob(ctx context.Context, con *Console, login *Login, s jobSource) (*loadedJob, error) {
+	job, err := prepare(ctx, con, login, s, draft.RunHere)
 	if err != nil {
 		return nil, err
 	}
 	return job, draft.Interruptibly(ctx, job.hash)
 }
 
-// prepare returns the draft of the one-line job, or else of the job.yaml at path.
-func (a *app) prepare(ctx context.Context, path string, purpose draft.Purpose) (*loadedJob, error) {
-	source := draft.Source{Path: path, Stdin: a.stdin}
-	o := draft.Options{Purpose: purpose, Notify: a.notify, Allow: a.allow, Env: a.env, CountPrograms: a.countOnGrid(ctx)}
-	var user *keyboard.Keyboard
-	if purpose == draft.Submit {
-		if user = a.openKeyboard(); user != nil {
-			defer user.Close()
-		}
+// prepare returns a job's draft. It asks about the folder's other files only if the purpose is a submission.
+func prepare(ctx context.Context, con *Console, login *Login, s jobSource, purpose draft.Purpose) (*loadedJob, error) {
+	s.Stdin = con.stdin
+	o := draft.Options{Purpose: purpose, Notify: con.notify, Allow: s.allow, Env: s.env, CountPrograms: countOnGrid(ctx, login)}
+	if s.local {
+		o.CountPrograms = countHere
 	}
-	o.Folder = a.folderOptions(user, path == stdinPath && a.oneLine == nil)
-	if a.oneLine != nil {
-		if source.Line = &a.oneLine.Line; a.oneLine.local {
-			o.CountPrograms = countHere
+	o.Folder = draft.FolderOptions{Send: s.sendFolder, Answers: login.folderAnswers(), TableSource: s.results.From}
+	o.Folder.OwnFiles = func(m *manifest.Manifest) []fs.FileInfo { return ownFiles(con, s, m) }
+	if purpose == draft.Submit {
+		if user := con.openKeyboard(); user != nil {
+			defer user.Close()
+			o.Folder.Terminal = offer.NewTerminal(user, con.stderr)
 		}
 	}
 	o.OnEntries = func(d *draft.Draft) {
 		if purpose == draft.Check {
-			a.enableDetails()
+			con.enableDetails()
 		}
 		if purpose != draft.Save {
-			a.noteMissing(d)
+			d.NoteMissing()
 		}
 	}
-	d, err := draft.Prepare(ctx, source, o)
+	d, err := draft.Prepare(ctx, s.Source, o)
 	if err != nil {
 		return nil, err
 	}
 	return &loadedJob{Draft: d}, nil
+}
+
+// ownFiles is draft.FolderOptions.OwnFiles. It includes the files to which the standard streams are redirected.
+func ownFiles(con *Console, s jobSource, m *manifest.Manifest) []fs.FileInfo {
+	own := draft.Existing(s.results.Table, s.joblog, cmp.Or(s.results.Dir, deliver.DefaultDir(m)))
+	streams := []io.Writer{con.stdout, con.stderr}
+	if in, isFile := con.stdin.(*os.File); isFile && s.Path == draft.Stdin {
+		streams = append(streams, in)
+	}
+	for _, stream := range streams {
+		if info := regularFileOf(stream); info != nil {
+			own = append(own, info)
+		}
+	}
+	return own
 }
 
 // hash reads the job's files and builds its manifest and plan.

@@ -102,8 +102,8 @@ func TestInputsThatChange(t *testing.T) {
 // TestInputThatChangesUnderOneUnit: with --unit the output has been printed by then, so the command must fail.
 func TestInputThatChangesUnderOneUnit(t *testing.T) {
 	job, input := newTestJob(t)
-	a := &app{stdout: t.Output(), stderr: t.Output()}
-	err := a.runUnit(t.Context(), job, poolFunc(func() executor.Result {
+	con := &Console{stdout: t.Output(), stderr: t.Output()}
+	err := runUnit(t.Context(), con, job, poolFunc(func() executor.Result {
 		if err := os.WriteFile(input, []byte("0.75"), 0o600); err != nil {
 			t.Error(err)
 		}
@@ -134,17 +134,17 @@ func TestResultsThatWait(t *testing.T) {
 // TestFailureKeepsAnEarlierResult: who tries a unit again does not lose what it gave before.
 func TestFailureKeepsAnEarlierResult(t *testing.T) {
 	job, _ := newTestJob(t)
-	a, o := &app{stderr: t.Output()}, runOptions{unit: 2}
+	con, o := &Console{stderr: t.Output()}, runOptions{unit: 2}
 	o.results.Dir = t.TempDir()
 	good := &results.Result{Status: ledger.Accepted, Outcome: record.Outcome{Stdout: []byte("good")}}
 	bad := &results.Result{Status: ledger.Failed, Failure: jobs.Failure{Kind: jobs.FailureTimeout, Text: "late"}}
-	folder, err := a.openResults(job, o)
+	folder, err := openResults(con, job, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer folder.Close()
 	for _, r := range []*results.Result{bad, good, bad} {
-		if err := a.keepUnit(folder, r, o); err != nil {
+		if err := keepUnit(con, folder, r, o); err != nil {
 			t.Fatal(err)
 		}
 	}

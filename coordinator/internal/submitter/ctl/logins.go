@@ -2,9 +2,11 @@ package ctl
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,6 +32,21 @@ const (
 	currentFile = "context"
 )
 
+// Login is the login that a command line selects. It reads nothing until it is used.
+type Login struct {
+	config  string // the folder with the logins; empty: the user's own
+	context string // the login's name; empty: the current one
+	// loginFlags are the flags that a suggested command must repeat to use the same login, quoted for the shell.
+	loginFlags []string
+	// dial opens connections to peers; nil means TCP. Tests set it to use a simulated network.
+	dial func(ctx context.Context, address string) (net.Conn, error)
+
+	con *Console
+}
+
+// newLogin returns the current login. It prints its messages on con.
+func newLogin(con *Console) *Login { return &Login{con: con} }
+
 // logins is the folder with a person's logins.
 type logins struct {
 	dir     string
@@ -38,8 +55,8 @@ type logins struct {
 }
 
 // openLogins finds the folder, and which context is meant: by flag, by variable (see settle), or by the file.
-func (a *app) openLogins() (*logins, error) {
-	l := &logins{dir: a.config, current: a.context}
+func (login *Login) openLogins() (*logins, error) {
+	l := &logins{dir: login.config, current: login.context}
 	if l.dir == "" {
 		dir, err := os.UserConfigDir()
 		if err != nil {
@@ -62,8 +79,8 @@ func (a *app) openLogins() (*logins, error) {
 }
 
 // loginFolder returns the folder of the context in use.
-func (a *app) loginFolder() (string, error) {
-	l, err := a.openLogins()
+func (login *Login) loginFolder() (string, error) {
+	l, err := login.openLogins()
 	if err != nil {
 		return "", err
 	}
@@ -220,4 +237,12 @@ func (l *logins) remove(name string) error {
 		err = commands.Remove()
 	}
 	return errors.Join(err, offer.ForgetAll(l.dir), node.Forget(dir), dir.Close())
+}
+
+// makeFolderAbsolute keeps the login usable after a change of the working directory.
+func (login *Login) makeFolderAbsolute() (err error) {
+	if login.config != "" {
+		login.config, err = filepath.Abs(login.config)
+	}
+	return err
 }

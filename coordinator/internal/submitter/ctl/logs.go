@@ -19,10 +19,11 @@ import (
 )
 
 type logsOptions struct {
-	all, failed, stdout, stderr, follow bool
+	streams
+	all, failed, follow bool
 }
 
-func newLogsCommand(a *app) *cobra.Command {
+func newLogsCommand(con *Console, login *Login) *cobra.Command {
 	var o logsOptions
 	cmd := &cobra.Command{
 		Use:   "logs JOB [UNIT]",
@@ -48,7 +49,7 @@ func newLogsCommand(a *app) *cobra.Command {
 			if err := o.check(cmd); err != nil {
 				return err
 			}
-			return a.logs(cmd.Context(), args, o)
+			return runLogs(cmd.Context(), con, login, args, o)
 		},
 	}
 	f := cmd.Flags()
@@ -57,7 +58,7 @@ func newLogsCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.stdout, "stdout", false, "standard output alone")
 	f.BoolVar(&o.stderr, "stderr", false, "standard error alone, to standard output")
 	f.BoolVar(&o.failed, "failed", false, "list the units that failed, and why")
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -76,37 +77,37 @@ func (o *logsOptions) check(cmd *cobra.Command) error {
 	return nil
 }
 
-func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error) {
+func runLogs(ctx context.Context, con *Console, login *Login, args []string, o logsOptions) (err error) {
 	var unit uint64
 	if !o.failed {
 		if unit, err = strconv.ParseUint(args[1], 10, 64); err != nil {
 			return jobs.Errorf(jobs.Invalid, "unit %q: expected a number, the first unit is 0", clip(args[1]))
 		}
 	}
-	return a.withJob(ctx, args[0], func(j *job.Job) error {
+	return login.withJob(ctx, args[0], func(j *job.Job) error {
 		if o.failed {
-			return a.failedLogs(ctx, j)
+			return failedLogs(ctx, con, j)
 		}
-		return a.logsOfUnit(ctx, j, unit, o)
+		return logsOfUnit(ctx, con, j, unit, o)
 	})
 }
 
-func (a *app) logsOfUnit(ctx context.Context, j *job.Job, unit uint64, o logsOptions) error {
+func logsOfUnit(ctx context.Context, con *Console, j *job.Job, unit uint64, o logsOptions) error {
 	if err := j.CheckReadable(); err != nil {
 		return err
 	}
 	if j.Partial() {
-		a.say("job %s has only the units that changed, and here they are numbered from 0", j.ID().Short())
+		con.say("job %s has only the units that changed, and here they are numbered from 0", j.ID().Short())
 	}
 	u, err := j.Locate(ctx, unit)
 	if err != nil {
 		return err
 	}
 	if u.Run == nil {
-		a.say("unit %d did not run in this job: its result is reused", unit)
-		return j.ReadReused(unit, func(r *results.Result) error { return a.printOutput(r, o) })
+		con.say("unit %d did not run in this job: its result is reused", unit)
+		return j.ReadReused(unit, func(r *results.Result) error { return printOutput(con, r, o.streams) })
 	}
-	return a.unitLogs(ctx, j.Client(), loggedUnit{u, unit}, o)
+	return unitLogs(ctx, con, j.Client(), loggedUnit{u, unit}, o)
 }
 
 // loggedUnit is a unit in the run that had it last, and its user's number.
@@ -115,10 +116,10 @@ type loggedUnit struct {
 	number uint64
 }
 
-func (a *app) unitLogs(ctx context.Context, g *gridclient.Client, u loggedUnit, o logsOptions) error {
-	printer := a.newUnitPrinter(o)
+func unitLogs(ctx context.Context, con *Console, g *gridclient.Client, u loggedUnit, o logsOptions) error {
+	printer := newUnitPrinter(con, o.streams)
 	if o.follow {
-		if err := followUnit(ctx, g, u, printer); err != nil {
+		if err := followUnit(ctx, con, g, u, printer); err != nil {
 			return err
 		}
 	}
@@ -133,27 +134,27 @@ func (a *app) unitLogs(ctx context.Context, g *gridclient.Client, u loggedUnit, 
 		return cmp.Or(err, printer.flush(), noReport(ctx, g, u))
 	}
 	if o.all {
-		return a.printTries(ctx, g, u, tries, o)
+		return printTries(ctx, con, g, u, tries, o)
 	}
 	t := tries[0]
 	err = printTry(ctx, g, u, t, printer)
 	if ledger.IsStopped(t.Failure) && t.Outcome.IsZero() {
-		a.say("unit %d was stopped, and no PC returned any output", u.number)
+		con.say("unit %d was stopped, and no PC returned any output", u.number)
 	} else if t.Failure.Failed() { // also where nobody has what it wrote
-		a.say("unit %d failed in attempt %d on agent %s: %s", u.number, t.From.Attempt, t.From.Author.Short(), clean(t.Failure.String()))
+		con.say("unit %d failed in attempt %d on agent %s: %s", u.number, t.From.Attempt, t.From.Author.Short(), t.Failure.String())
 	}
 	return err
 }
 
 // printTries prints each run of a unit of which somebody has what it wrote. The error is that of the last of which nobody has.
-func (a *app) printTries(ctx context.Context, g *gridclient.Client, u loggedUnit, tries []ledger.Try, o logsOptions) (lost error) {
+func printTries(ctx context.Context, con *Console, g *gridclient.Client, u loggedUnit, tries []ledger.Try, o logsOptions) (lost error) {
 	for i, t := range tries {
-		a.say("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
-		if err := printTry(ctx, g, u, t, a.newUnitPrinter(o)); err != nil {
+		con.say("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
+		if err := printTry(ctx, g, u, t, newUnitPrinter(con, o.streams)); err != nil {
 			if gridclient.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
-			a.say("its output is unavailable")
+			con.say("its output is unavailable")
 			lost = err
 		}
 	}
@@ -172,7 +173,7 @@ func result(f jobs.Failure) string {
 func noReport(ctx context.Context, g *gridclient.Client, u loggedUnit) error {
 	err := jobs.Errorf(jobs.NotFound, "unit %d has no report yet", u.number)
 	if state := g.Ended(u.Run.ID, u.Run.Manifest.Expires); state != "" {
-		return &incompleteError{jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", u.number, state)}
+		return markIncomplete(jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", u.number, state))
 	}
 	switch r := g.ShardSummary(ctx, gridclient.ShardOf(*u.Run, u.Index)); {
 	case r == nil:
@@ -183,7 +184,7 @@ func noReport(ctx context.Context, g *gridclient.Client, u loggedUnit) error {
 	default:
 		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet: agents have %d of the %d units that are open", u.number, r.GetLent(), r.GetOpen())
 	}
-	return &incompleteError{jobs.WithHint(err, "gridctl watch %s", u.Run.ID.Short())}
+	return markIncomplete(jobs.WithHint(err, "gridctl watch %s", u.Run.ID.Short()))
 }
 
 // printTry fetches what a run of a unit wrote, and prints it.
@@ -225,7 +226,7 @@ type failedUnit struct {
 }
 
 // failedLogs lists the units that failed.
-func (a *app) failedLogs(ctx context.Context, j *job.Job) error {
+func failedLogs(ctx context.Context, con *Console, j *job.Job) error {
 	d, listed := data{rows: [][]string{{"UNIT", "STATUS", "ATTEMPTS", "AGENT", "REASON"}}}, []failedUnit{}
 	err := j.EachUnit(ctx, func(i uint64, u job.Unit) {
 		if u.Status != ledger.Failed && u.Status != ledger.Conflict {
@@ -247,13 +248,13 @@ func (a *app) failedLogs(ctx context.Context, j *job.Job) error {
 	d.value = listed
 	if len(listed) == 0 {
 		if s := j.Status(ctx).Status; s.Undecided.Waits {
-			a.say("no unit of job %s has failed permanently", j.ID().Short())
-			a.noteUndecided(s)
+			con.say("no unit of job %s has failed permanently", j.ID().Short())
+			noteUndecided(con, s)
 		} else {
-			a.say("no unit of job %s failed", j.ID().Short())
+			con.say("no unit of job %s failed", j.ID().Short())
 		}
 	} else {
-		a.hint(fmt.Sprintf("gridctl logs %s %d", j.ID().Short(), listed[0].Unit))
+		con.hint(fmt.Sprintf("gridctl logs %s %d", j.ID().Short(), listed[0].Unit))
 	}
-	return a.show(d)
+	return con.show(d)
 }

@@ -20,7 +20,7 @@ const overlapBytes = 4 << 10
 
 // streamPrinter prints one of a unit's streams as it arrives in pieces.
 type streamPrinter struct {
-	app    *app
+	con    *Console
 	name   string
 	to     io.Writer // nil: the stream is not wanted
 	offset uint64    // of the next byte in the stream
@@ -43,7 +43,7 @@ func (p *streamPrinter) write(data []byte) {
 	if p.to == nil || p.err != nil || len(data) == 0 {
 		return
 	}
-	if _, err := p.app.output(p.to).Write(data); err != nil {
+	if _, err := p.con.output(p.to).Write(data); err != nil {
 		p.err = fmt.Errorf("write %s: %w", p.name, err)
 	}
 }
@@ -60,21 +60,25 @@ func splitIncomplete(b []byte) (complete, rest []byte) {
 
 // unitPrinter prints the output of a unit: first live, and then what its report adds.
 type unitPrinter struct {
-	app            *app
+	con            *Console
 	stdout, stderr streamPrinter
 	run            uint64 // that the live output is from; 0: there was none
 }
 
-func (a *app) newUnitPrinter(o logsOptions) *unitPrinter {
+// streams selects one of a unit's streams, which then goes to standard output. The zero value selects both.
+type streams struct{ stdout, stderr bool }
+
+// newUnitPrinter returns a printer for one unit.
+func newUnitPrinter(con *Console, o streams) *unitPrinter {
 	p := &unitPrinter{
-		app:    a,
-		stdout: streamPrinter{app: a, name: "standard output", to: a.stdout},
-		stderr: streamPrinter{app: a, name: "standard error", to: a.stderr},
+		con:    con,
+		stdout: streamPrinter{con: con, name: "standard output", to: con.stdout},
+		stderr: streamPrinter{con: con, name: "standard error", to: con.stderr},
 	}
 	if o.stdout {
 		p.stderr.to = nil
 	} else if o.stderr {
-		p.stdout.to, p.stderr.to = nil, a.stdout
+		p.stdout.to, p.stderr.to = nil, con.stdout
 	}
 	return p
 }
@@ -91,10 +95,10 @@ func (p *unitPrinter) print(data []byte, stderr bool) {
 func (p *unitPrinter) printLive(reply *gridv1.OutputReply) error {
 	if reply.GetRun() != p.run {
 		if p.run != 0 {
-			p.app.say("== the unit was started again")
+			p.con.say("== the unit was started again")
 		}
 		if reply.GetDelayed() {
-			p.app.say("== the unit runs on somebody's PC: for their privacy, output appears up to two minutes late")
+			p.con.say("== the unit runs on somebody's PC: for their privacy, output appears up to two minutes late")
 		}
 		p.run, p.stdout.offset, p.stdout.last, p.stderr.offset, p.stderr.last = reply.GetRun(), 0, nil, 0, nil
 	}
@@ -105,7 +109,7 @@ func (p *unitPrinter) printLive(reply *gridv1.OutputReply) error {
 
 func (p *unitPrinter) printPiece(s *streamPrinter, piece *gridv1.OutputPiece) {
 	if at := piece.GetOffset(); at > s.offset && s.to != nil {
-		p.app.say("== skipped %d bytes of %s", at-s.offset, s.name)
+		p.con.say("== skipped %d bytes of %s", at-s.offset, s.name)
 		s.offset, s.last = at, nil
 	}
 	s.print(piece.GetData())
@@ -122,7 +126,7 @@ func (p *unitPrinter) printRest(s *streamPrinter, whole []byte) {
 	if s.offset <= uint64(len(whole)) && bytes.HasSuffix(whole[:s.offset], s.last) {
 		whole = whole[s.offset:]
 	} else if s.to != nil { // the unit was restarted, or its output was cut
-		p.app.say("== %s as it was reported, from its start", s.name)
+		p.con.say("== %s as it was reported, from its start", s.name)
 	}
 	s.print(whole)
 }
@@ -136,7 +140,7 @@ func (p *unitPrinter) flush() error {
 }
 
 // followUnit prints a unit's live output until the unit is no longer open.
-func followUnit(ctx context.Context, g *gridclient.Client, u loggedUnit, p *unitPrinter) error {
+func followUnit(ctx context.Context, con *Console, g *gridclient.Client, u loggedUnit, p *unitPrinter) error {
 	reader, monitor := g.NewOutputReader(*u.Run, u.Index), job.Watch(g, []*job.Job{job.Of(g, *u.Run, job.Options{KeepRetry: true, Observer: true})})
 	for tick, first := time.Tick(gridclient.PollEvery), true; ; first = false {
 		if reply := reader.Next(ctx); reply != nil {
@@ -148,7 +152,7 @@ func followUnit(ctx context.Context, g *gridclient.Client, u loggedUnit, p *unit
 		} else if err := monitor.Refusal(); err != nil {
 			return err
 		} else if first {
-			p.app.say("waiting for output of unit %d", u.number)
+			con.say("waiting for output of unit %d", u.number)
 		}
 		select {
 		case <-ctx.Done():

@@ -19,7 +19,7 @@ func TestReportContinuesLiveOutput(t *testing.T) {
 		"abcdef== standard output as it was reported, from its start\nabcde": {piece(1, 0, "abcdef")},
 	} {
 		var out bytes.Buffer
-		p := (&app{stdout: &out, stderr: &out}).newUnitPrinter(logsOptions{})
+		p := newUnitPrinter(&Console{stdout: &out, stderr: &out}, streams{})
 		for _, reply := range live {
 			if err := p.printLive(reply); err != nil {
 				t.Fatal(err)

@@ -72,11 +72,11 @@ func lookUpEnrolled(ctx context.Context, g *gridclient.Client, command string, n
 }
 
 // findEnrolled is for commands that grant no access. It warns of each replaced machine that a host name has skipped.
-func (a *app) findEnrolled(ctx context.Context, g *gridclient.Client, command string, names []string) (machines []machineView, _ error) {
+func findEnrolled(ctx context.Context, con *Console, g *gridclient.Client, command string, names []string) (machines []machineView, _ error) {
 	matches, err := lookUpEnrolled(ctx, g, command, names)
 	for _, m := range matches {
 		for _, old := range m.earlier {
-			a.warnf("%s means %s, not its earlier entry: %s", clean(m.name), m.id.Short(), clean(old.goneText))
+			con.warnf("%s means %s, not its earlier entry: %s", m.name, m.id.Short(), old.goneText)
 		}
 		machines = append(machines, m.machineView)
 	}

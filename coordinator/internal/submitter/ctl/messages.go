@@ -9,11 +9,22 @@ import (
 	"sync"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/jobs/notice"
 )
 
 // uncountedRows allows for progress bars, questions and the shell's next prompt.
 const uncountedRows = 5
+
+// Console is the standard streams of one command. Its messages may be printed from several goroutines.
+type Console struct {
+	stdin  io.Reader
+	stdout io.Writer // data
+	stderr io.Writer // messages
+	format string    // of data; a command sets it before it prints any
+
+	messages messageLog
+}
 
 // messageLog tracks how far a command's warnings have scrolled.
 type messageLog struct {
@@ -30,8 +41,8 @@ type shownWarning struct {
 }
 
 // notify prints a notice on standard error, unless it is empty. All messages go through it. They may contain text of a job.
-func (a *app) notify(n notice.Notice) {
-	log := &a.messages
+func (con *Console) notify(n notice.Notice) {
+	log := &con.messages
 	log.mu.Lock()
 	isHidden := n.Text == "" || n.Kind == notice.Detail && !log.showDetails
 	if n.Kind == notice.Warning && !isHidden {
@@ -40,27 +51,27 @@ func (a *app) notify(n notice.Notice) {
 	}
 	log.mu.Unlock()
 	if !isHidden {
-		fmt.Fprintln(a.output(a.stderr), clean(n.String()))
+		fmt.Fprintln(con.output(con.stderr), clean(n.String()))
 	}
 }
 
-func (a *app) say(format string, args ...any)   { a.notify(notice.Infof(format, args...)) }
-func (a *app) warnf(format string, args ...any) { a.notify(notice.Warningf(format, args...)) }
-func (a *app) warn(text string)                 { a.warnf("%s", text) }
-func (a *app) hint(text string)                 { a.notify(notice.Hintf("%s", text)) }
+func (con *Console) say(format string, args ...any)   { con.notify(notice.Infof(format, args...)) }
+func (con *Console) warnf(format string, args ...any) { con.notify(notice.Warningf(format, args...)) }
+func (con *Console) warn(text string)                 { con.warnf("%s", text) }
+func (con *Console) hint(text string)                 { con.notify(notice.Hintf("%s", text)) }
 
 // enableDetails is for commands that inspect a job instead of running it.
-func (a *app) enableDetails() {
-	a.messages.mu.Lock()
-	defer a.messages.mu.Unlock()
-	a.messages.showDetails = true
+func (con *Console) enableDetails() {
+	con.messages.mu.Lock()
+	defer con.messages.mu.Unlock()
+	con.messages.showDetails = true
 }
 
 // output wraps a standard stream. It counts the rows of the text, and removes control characters on a terminal.
-func (a *app) output(to io.Writer) io.Writer { return countedOutput{a, to} }
+func (con *Console) output(to io.Writer) io.Writer { return countedOutput{con, to} }
 
 type countedOutput struct {
-	app *app
+	con *Console
 	to  io.Writer
 }
 
@@ -68,13 +79,13 @@ func (w countedOutput) Write(p []byte) (int, error) {
 	if err := writeTo(w.to, p); err != nil {
 		return 0, err
 	}
-	log := &w.app.messages
+	log := &w.con.messages
 	log.mu.Lock()
 	defer log.mu.Unlock()
-	if len(log.warnings) == 0 || isSeparateFile(w.to, w.app.stderr) {
+	if len(log.warnings) == 0 || isSeparateFile(w.to, w.con.stderr) {
 		return len(p), nil
 	}
-	width, _ := newScreen(w.app.stderr).size()
+	width, _ := terminalSize(w.con.stderr)
 	for line := range bytes.Lines(p) {
 		end := log.column + len(line)
 		if log.row, log.column = log.row+end/width, end%width; line[len(line)-1] == '\n' {
@@ -101,14 +112,14 @@ func regularFileOf(stream io.Writer) os.FileInfo {
 }
 
 // scrolledWarnings returns the warnings that may no longer be on the screen, or among the last lines of a log.
-func (a *app) scrolledWarnings() (scrolled []notice.Notice) {
-	log := &a.messages
+func (con *Console) scrolledWarnings() (scrolled []notice.Notice) {
+	log := &con.messages
 	log.mu.Lock()
 	defer log.mu.Unlock()
-	_, height := newScreen(a.stderr).size()
+	_, height := terminalSize(con.stderr)
 	for _, w := range log.warnings {
 		rows := log.row - w.row + uncountedRows
-		if !isTerminal(a.stderr) { // Progress has been printed as lines.
+		if !isTerminal(con.stderr) { // Progress has been printed as lines.
 			rows += int(time.Since(w.at) / lineEvery)
 		}
 		if rows > height {
@@ -119,13 +130,13 @@ func (a *app) scrolledWarnings() (scrolled []notice.Notice) {
 }
 
 // finish prints a command's last messages: its error, and the warnings that may have scrolled away.
-func (a *app) finish(err error) {
-	a.report(err)
-	scrolled := a.scrolledWarnings()
+func (con *Console) finish(err error) {
+	con.report(err)
+	scrolled := con.scrolledWarnings()
 	if len(scrolled) > 0 {
-		a.say("%s from above:", count(len(scrolled), "warning"))
+		con.say("%s from above:", program.Count(len(scrolled), "warning"))
 	}
 	for _, warning := range scrolled {
-		a.notify(warning)
+		con.notify(warning)
 	}
 }

@@ -22,24 +22,24 @@ func TestOnlyScrolledWarningsAreRepeated(t *testing.T) {
 	}
 	defer file.Close()
 	for name, c := range map[string]struct {
-		between func(*app)
+		between func(*Console)
 		want    string
 	}{
-		"a few messages":      {func(a *app) { a.say("one\ntwo") }, ""},
-		"many messages":       {func(a *app) { a.say("warning: only quoted\n%s", page) }, repeated},
-		"output":              {func(a *app) { fmt.Fprint(a.output(a.stdout), page) }, repeated},
-		"one long line":       {func(a *app) { fmt.Fprint(a.output(a.stdout), strings.Repeat("x", 2000)) }, repeated},
-		"output into a file":  {func(a *app) { fmt.Fprint(a.output(file), page) }, ""},
-		"progress into a log": {func(*app) { time.Sleep(time.Hour) }, repeated},
+		"a few messages":      {func(con *Console) { con.say("one\ntwo") }, ""},
+		"many messages":       {func(con *Console) { con.say("warning: only quoted\n%s", page) }, repeated},
+		"output":              {func(con *Console) { fmt.Fprint(con.output(con.stdout), page) }, repeated},
+		"one long line":       {func(con *Console) { fmt.Fprint(con.output(con.stdout), strings.Repeat("x", 2000)) }, repeated},
+		"output into a file":  {func(con *Console) { fmt.Fprint(con.output(file), page) }, ""},
+		"progress into a log": {func(*Console) { time.Sleep(time.Hour) }, repeated},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var stdout, stderr strings.Builder
-			a := &app{stdout: &stdout, stderr: &stderr}
-			a.notify(notice.Warningf("a").WithHint("b"))
-			c.between(a)
-			a.warn("recent")
+			con := &Console{stdout: &stdout, stderr: &stderr}
+			con.notify(notice.Warningf("a").WithHint("b"))
+			c.between(con)
+			con.warn("recent")
 			stderr.Reset()
-			if a.finish(nil); stderr.String() != c.want {
+			if con.finish(nil); stderr.String() != c.want {
 				t.Errorf("%s: ends with %q", name, &stderr)
 			}
 		})
@@ -48,12 +48,12 @@ func TestOnlyScrolledWarningsAreRepeated(t *testing.T) {
 
 func TestDetailsAndEmptyNoticesAreHidden(t *testing.T) {
 	var stderr strings.Builder
-	a := &app{stderr: &stderr}
-	a.warn("")
-	a.hint("")
-	a.notify(notice.Detailf("hidden"))
-	a.enableDetails()
-	if a.notify(notice.Detailf("shown\x1b")); stderr.String() != "shown?\n" {
+	con := &Console{stderr: &stderr}
+	con.warn("")
+	con.hint("")
+	con.notify(notice.Detailf("hidden"))
+	con.enableDetails()
+	if con.notify(notice.Detailf("shown\x1b")); stderr.String() != "shown?\n" {
 		t.Errorf("got %q", &stderr)
 	}
 }
@@ -68,7 +68,7 @@ func TestInstallationNeedsNoHint(t *testing.T) {
 }
 
 func TestOneLineJobDelaysItsFirstFailure(t *testing.T) {
-	n := notices{oneLine: &oneLineJob{}}
+	n := notices{waitOptions: waitOptions{replaysErrors: true}}
 	for _, c := range []struct {
 		state string
 		age   time.Duration
@@ -90,7 +90,7 @@ func TestUnitsWithOneReasonAreOneEntry(t *testing.T) {
 		groups.add(unit, "failed", fmt.Sprint("reason ", max(unit, 11)))
 	}
 	var stderr strings.Builder
-	(&app{stderr: &stderr}).showGroups(groups, "the index")
+	showGroups(&Console{stderr: &stderr}, groups, "the index")
 	const first, last = "units 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more failed: reason 11\n", "unit 20 failed: reason 20\nand 2 more: see the index\n"
 	if got := stderr.String(); !strings.HasPrefix(got, first) || !strings.HasSuffix(got, last) {
 		t.Errorf("got %q", got)

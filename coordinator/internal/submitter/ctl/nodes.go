@@ -2,17 +2,17 @@ package ctl
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 )
 
-func newNodesCommand(a *app) *cobra.Command {
+func newNodesCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "nodes",
 		Short: "List the machines of the grid",
@@ -26,12 +26,14 @@ func newNodesCommand(a *app) *cobra.Command {
 	}
 	all := cmd.Flags().Bool("all", false, "list every enrolled machine (operators)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *all {
-			return a.allNodes(cmd.Context())
-		}
-		return a.nodes(cmd.Context())
+		return login.withGrid(cmd.Context(), func(g *gridclient.Client) error {
+			if *all {
+				return listEnrolled(cmd.Context(), con, g)
+			}
+			return listNodes(con, g)
+		})
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -46,15 +48,10 @@ type nodeView struct {
 	Address string `json:"address"`
 }
 
-func (a *app) nodes(ctx context.Context) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+func listNodes(con *Console, g *gridclient.Client) error {
 	d, agents, cores := nodesData(g.Members())
-	a.say("%s, %s offered, as %s sees them", count(agents, "agent"), count(cores, "core"), g.MembersSource())
-	return a.show(d)
+	con.say("%s, %s offered, as %s sees them", program.Count(agents, "agent"), program.Count(cores, "core"), g.MembersSource())
+	return con.show(d)
 }
 
 func nodesData(members []peer.Member) (d data, agents, cores int) {

@@ -18,24 +18,20 @@ import (
 const (
 	// failureLines is the number of lines shown from the end of a failed unit's error output.
 	failureLines = 15
-	// failureDelay is how long a one-line job must continue after its first failure to show that early.
+	// failureDelay is how long a job whose errors are replayed must continue after its first failure to show that early.
 	failureDelay = 10 * time.Second
 )
 
 // notices finds what a person who waits for jobs should see at once: an unreachable grid, the first failure, why a job is held up,
 // and its long and restarted units. The zero value is ready for use.
 type notices struct {
+	waitOptions
 	reasons  map[jobs.JobID]notice.Notice // last shown
 	searches map[jobs.JobID]failureSearch
 	stall    gridclient.Stall
 	outage   gridclient.OutageNotice
-	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
-	giveUp func(gridclient.Status) bool
-
-	timings    map[jobs.JobID]*timing.Filter
-	collecting bool        // see timing.Job
-	oneLine    *oneLineJob // nil except for gridctl parallel
-	failedAt   time.Time   // when a failed run was first seen
+	timings  map[jobs.JobID]*timing.Filter
+	failedAt time.Time // when a failed run was first seen
 }
 
 // failureSearch is the last search for a job's first failure. It finds none if the units were stopped, or have succeeded since.
@@ -87,31 +83,31 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.No
 	return lines
 }
 
-// isFailureDue reports whether to show a job's first failure now. A one-line job prints its units' errors when it ends, so a short one
+// isFailureDue reports whether to show a job's first failure now. If the units' errors are printed at the end, a short job
 // would show the same error twice.
 func (n *notices) isFailureDue(s gridclient.Status) bool {
-	if n.oneLine == nil {
+	if !n.replaysErrors {
 		return !s.Complete()
 	}
 	return (s.State == gridclient.StateRunning || s.State == gridclient.StateHeld) && !s.Over() && time.Since(n.failedAt) >= failureDelay
 }
 
-// failsAtOnce reports whether a one-line job is about to end because its first units have all failed. Its error explains the hold.
+// failsAtOnce reports whether a job whose errors are replayed is about to end because its first units have all failed. Its error explains the hold.
 func (n *notices) failsAtOnce(s gridclient.Status) bool {
-	return n.oneLine != nil && s.State == gridclient.StateHeld && s.FailureLimit && !s.Stranded && s.Accepted == 0 && !n.isFailureDue(s)
+	return n.replaysErrors && s.State == gridclient.StateHeld && s.FailureLimit && !s.Stranded && s.Accepted == 0 && !n.isFailureDue(s)
 }
 
 func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []notice.Notice) {
 	if n.timings[s.Job] == nil {
 		n.timings[s.Job] = &timing.Filter{}
 	}
-	for _, t := range n.timings[s.Job].Fresh(s.TimingNotices(n.collecting)) {
-		values := unitValues(ctx, s.Of)
-		if n.oneLine != nil {
-			values = func(unit uint64) string { return brief(n.oneLine.Units.Command(unit)) }
-			if t.Kind == timing.Restarts { // Its hint names a key of job.yaml.
-				t.Hint += " (--save writes a job.yaml)"
-			}
+	for _, t := range n.timings[s.Job].Fresh(s.TimingNotices(n.downloads != nil)) {
+		values := n.unitName
+		if values == nil {
+			values = unitValues(ctx, s.Of)
+		}
+		if t.Kind == timing.Restarts {
+			t.Hint += n.keyNote
 		}
 		lines = append(lines, timingNotice(s, t, values))
 	}

@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -266,4 +267,14 @@ func (g *OneGrid) Token(grant identity.Grant, life time.Duration) string {
 		g.t.Fatal(err)
 	}
 	return token
+}
+
+// logIn logs a submitter in, and returns the login's folder.
+func (g *OneGrid) logIn() (folder string) {
+	g.t.Helper()
+	folder = filepath.Join(g.t.TempDir(), "login")
+	if _, err := gridclient.Enrol(g.t.Context(), folder, g.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
+		g.t.Fatal(err)
+	}
+	return folder
 }

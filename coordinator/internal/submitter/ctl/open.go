@@ -3,7 +3,6 @@ package ctl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -20,7 +19,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newOpenCommand(a *app) *cobra.Command {
+func newOpenCommand(con *Console, login *Login) *cobra.Command {
 	var show bool
 	cmd := &cobra.Command{
 		Use:   "open [JOB]",
@@ -29,24 +28,16 @@ func newOpenCommand(a *app) *cobra.Command {
 			"five minutes, so do not share it. Submitters see their own jobs and the pool's totals; operators see\n" +
 			"everything. The coordinator must be running.",
 		Example: "  gridctl open\n  gridctl open tour\n  ssh -L 7746:127.0.0.1:7746 grid1   # then, here: gridctl open --print",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl open takes one job, not %d", len(args)), "gridctl open --help has an example")
-			}
-			return nil
+		Args:    atMostOneJob,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return openWebUI(cmd.Context(), con, g, args, show) })
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.open(cmd.Context(), args, show) },
 	}
 	cmd.Flags().BoolVar(&show, "print", false, "print the link and open nothing")
 	return cmd
 }
 
-func (a *app) open(ctx context.Context, args []string, show bool) (err error) {
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+func openWebUI(ctx context.Context, con *Console, g *gridclient.Client, args []string, show bool) error {
 	req := &gridv1.OpenRequest{}
 	if len(args) == 1 {
 		job, err := g.FindJob(ctx, args[0])
@@ -65,23 +56,23 @@ func (a *app) open(ctx context.Context, args []string, show bool) (err error) {
 		return jobs.WithHint(jobs.Errorf(jobs.Corrupt, "the coordinator gave %.80q, which is not a web link", reply.GetUrl()),
 			"tell the operator: its --page-url may be wrong")
 	}
-	if _, err := fmt.Fprintln(a.stdout, reply.GetUrl()); err != nil {
+	if _, err := fmt.Fprintln(con.stdout, reply.GetUrl()); err != nil {
 		return err
 	}
-	a.say("the link works once, until %s", time.UnixMilli(reply.GetEndsMs()).Format(time.TimeOnly))
+	con.say("the link works once, until %s", time.UnixMilli(reply.GetEndsMs()).Format(time.TimeOnly))
 	if command := tunnelCommand(link, ends.LocalAddr, ends.Addr); command != "" {
-		a.say("the web UI listens only on the coordinator's own machine, so here the link needs a tunnel:\n  %s", command)
-		a.hint("without SSH access, ask the operator to give the coordinator's flag page a network address")
+		con.say("the web UI listens only on the coordinator's own machine, so here the link needs a tunnel:\n  %s", command)
+		con.hint("without SSH access, ask the operator to give the coordinator's flag page a network address")
 	}
 	if sum := reply.GetCertificate(); len(sum) > 0 {
-		a.say("browsers do not know its certificate, whose SHA-256 is\n  %s", fingerprint(sum))
-		a.hint("compare it before you accept the browser's warning; deploy/docs/install.md explains how to trust the certificate")
+		con.say("browsers do not know its certificate, whose SHA-256 is\n  %s", fingerprint(sum))
+		con.hint("compare it before you accept the browser's warning; deploy/docs/install.md explains how to trust the certificate")
 	}
 	if show {
 		return nil
 	}
 	if err := program.Browse(reply.GetUrl()); err != nil {
-		a.say("no browser was opened: %v", err)
+		con.say("no browser was opened: %v", err)
 	}
 	return nil
 }

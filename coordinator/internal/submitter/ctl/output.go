@@ -34,9 +34,9 @@ func formats() []string { return []string{formatTable, formatWide, formatJSON, f
 const outputFlagName = "output"
 
 // outputFlag gives a verb -o, with more formats than all have. The verb then writes its data by show.
-func (a *app) outputFlag(cmd *cobra.Command, more ...string) {
+func outputFlag(cmd *cobra.Command, format *string, more ...string) {
 	cmd.Annotations = map[string]string{outputFlagName: strings.Join(more, " ")}
-	cmd.Flags().StringVarP(&a.format, outputFlagName, "o", formatTable, "`FORMAT` of the data: "+wording.Either(formatsOf(cmd)))
+	cmd.Flags().StringVarP(format, outputFlagName, "o", formatTable, "`FORMAT` of the data: "+wording.Either(formatsOf(cmd)))
 	complete := cobra.FixedCompletions(formatsOf(cmd), cobra.ShellCompDirectiveNoFileComp)
 	mustComplete(cmd.RegisterFlagCompletionFunc(outputFlagName, complete))
 }
@@ -55,7 +55,7 @@ func checkFormat(cmd *cobra.Command, said, format string) error {
 }
 
 // isDocument reports whether standard output is one document for a program, to which nothing may be added.
-func (a *app) isDocument() bool { return a.format != formatTable && a.format != formatWide }
+func (con *Console) isDocument() bool { return con.format != formatTable && con.format != formatWide }
 
 // data is what a verb shows: one thing, as each format has it.
 type data struct {
@@ -75,31 +75,31 @@ type section struct {
 }
 
 // show writes data in the format that was asked for.
-func (a *app) show(d data) error {
-	switch a.format {
+func (con *Console) show(d data) error {
+	switch con.format {
 	case formatJSON:
-		e := json.NewEncoder(a.output(a.stdout))
+		e := json.NewEncoder(con.output(con.stdout))
 		e.SetIndent("", "  ")
 		return e.Encode(d.value)
 	case formatYAML:
-		return program.ShowYAML(a.output(a.stdout), d.value)
+		return program.ShowYAML(con.output(con.stdout), d.value)
 	case formatCSV:
-		return csv.NewWriter(a.stdout).WriteAll(d.csv)
+		return csv.NewWriter(con.stdout).WriteAll(d.csv)
 	case formatName:
 		for _, name := range d.names {
-			if _, err := fmt.Fprintln(a.stdout, clean(name)); err != nil {
+			if _, err := fmt.Fprintln(con.stdout, clean(name)); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 	if len(d.sections) > 0 {
-		return showSections(a.output(a.stdout), d.sections)
+		return showSections(con.output(con.stdout), d.sections)
 	}
-	if a.format == formatWide {
+	if con.format == formatWide {
 		d.narrow = 0
 	}
-	return showTable(a.output(a.stdout), d.rows, d.narrow)
+	return showTable(con.output(con.stdout), d.rows, d.narrow)
 }
 
 // showSections writes tables one after the other, indented below their titles.
@@ -175,9 +175,6 @@ func untilText(t time.Time) string {
 	}
 	return t.Local().Format(time.DateOnly)
 }
-
-// count returns such as "1 unit" and "2 units".
-func count[N int | uint64](n N, noun string) string { return program.Count(n, noun) }
 
 // bytesText returns a size for people.
 func bytesText[N int64 | uint64](n N) string { return program.Bytes(uint64(n)) }

@@ -7,11 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/goccy/go-yaml"
-
-	"idlegrid/coordinator/internal/wording"
+	"pgregory.net/rapid"
 )
 
 func TestCleanAndBrief(t *testing.T) {
@@ -52,8 +49,8 @@ func TestTablesAreAlignedAndHarmless(t *testing.T) {
 		formatName:  "one?\ntwo\n",
 	} {
 		var out bytes.Buffer
-		a := &app{stdout: &out, format: format}
-		if err := a.show(d); err != nil {
+		con := &Console{stdout: &out, format: format}
+		if err := con.show(d); err != nil {
 			t.Fatal(err)
 		}
 		if out.String() != want {
@@ -81,8 +78,8 @@ func TestYAMLIsTheJSON(t *testing.T) {
 			When: time.Unix(rapid.Int64Range(0, 4e9).Draw(t, "when"), 0).UTC(), Args: rapid.SliceOf(text).Draw(t, "args"),
 		}
 		var out bytes.Buffer
-		a := &app{stdout: &out, format: formatYAML}
-		if err := a.show(data{value: want}); err != nil {
+		con := &Console{stdout: &out, format: formatYAML}
+		if err := con.show(data{value: want}); err != nil {
 			t.Fatal(err)
 		}
 		if clean(out.String()) != out.String() {
@@ -96,12 +93,4 @@ func TestYAMLIsTheJSON(t *testing.T) {
 			t.Fatalf("got %#v, expected %#v\n%s", got, want, out.String())
 		}
 	})
-}
-
-func TestEither(t *testing.T) {
-	for want, names := range map[string][]string{"": nil, "a": {"a"}, "a or b": {"a", "b"}, "a, b or c": {"a", "b", "c"}} {
-		if got := wording.Either(names); got != want {
-			t.Errorf("%v: %q, expected %q", names, got, want)
-		}
-	}
 }

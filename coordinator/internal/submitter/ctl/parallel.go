@@ -21,7 +21,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/parallel"
 	"idlegrid/coordinator/internal/submitter/pending"
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
@@ -32,17 +32,16 @@ const groupFlag = "in-group"
 
 type parallelOptions struct {
 	job     parallel.Options
+	source  jobSource
 	export  deliver.Exports
-	local   bool
 	replace bool
 	save    string
 
 	// GNU parallel's options that do not change the job.
 	pipe, dryRun, printCommands bool
-	joblog                      string
 }
 
-func newParallelCommand(a *app) *cobra.Command {
+func newParallelCommand(con *Console, login *Login, commandLine []string) *cobra.Command {
 	var o parallelOptions
 	cmd := &cobra.Command{
 		Use:   "parallel [FLAGS] COMMAND ::: VALUE...",
@@ -64,7 +63,7 @@ func newParallelCommand(a *app) *cobra.Command {
 			if err := checkGroupFlag(cmd, args, o.job.Group); err != nil {
 				return err
 			}
-			return a.parallel(cmd.Context(), args, o)
+			return runParallel(cmd.Context(), con, login, commandLine, args, o)
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return nil, cobra.ShellCompDirectiveDefault
@@ -84,13 +83,11 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.job.Reuse, "reuse", false, "run only the units whose command or files have changed since an earlier run")
 	f.StringVar(&o.job.Name, "name", "", "`NAME` of the job (default parallel)")
 	f.StringVar(&o.job.Group, groupFlag, "", "run only on the machines of this `GROUP`, and encrypt the job for them")
-	f.BoolVar(&o.local, "local", false, "run on this machine, without a grid")
+	f.BoolVar(&o.source.local, "local", false, "run on this machine, without a grid")
 	f.BoolVar(&o.replace, "replace", false, "overwrite existing files")
 	f.StringVar(&o.save, "save", "", "write the job to `FILE` instead of running it")
 	tableFlags(cmd, &o.export)
-	a.allowFlag(cmd)
-	a.envFlag(cmd)
-	a.sendFolderFlag(cmd)
+	o.source.contentFlags(cmd)
 	o.gnuFlags(cmd)
 	return cmd
 }
@@ -121,8 +118,8 @@ func checkGroupFlag(cmd *cobra.Command, args []string, group string) error {
 	return nil
 }
 
-func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (err error) {
-	if in, isFile := a.stdin.(*os.File); len(args)+len(o.job.ArgFiles) == 0 && isFile && isTerminal(in) {
+func runParallel(ctx context.Context, con *Console, login *Login, commandLine, args []string, o parallelOptions) (err error) {
+	if in, isFile := con.stdin.(*os.File); len(args)+len(o.job.ArgFiles) == 0 && isFile && isTerminal(in) {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel: expected a command and values"), "gridctl parallel --help has examples")
 	}
 	if err := o.checkSave(); err != nil {
@@ -135,21 +132,26 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
 	}
 	piped := sha256.New()
-	translated, err := a.translate(ctx, args, o, piped)
+	translated, typed, err := translate(ctx, con, args, o, piped)
 	if err != nil {
 		return err
 	}
-	a.env, translated.Definition.SendFolder = nil, a.folder.send
-	a.folder.results.Exports, a.folder.joblog = o.export, o.joblog
-	a.oneLine = &oneLineJob{Job: translated, local: o.local, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
-	a.oneLine.pipedDigest = piped.Sum(nil)
-	if !o.local && !o.dryRun && o.save == "" {
-		if resumed, err := a.offerResume(ctx, 0); resumed || err != nil {
+	if !slices.Equal(typed, args) { // A command that differs only in its quotes must not resume this job.
+		commandLine = slices.Concat(commandLine[:len(commandLine)-len(args)], typed)
+	}
+	translated.Definition.SendFolder = o.source.sendFolder
+	o.source.Line, o.source.env, o.source.results.Exports = &translated.Line, nil, o.export // The definition has the variables.
+	output := &replay{Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
+	var command invocation
+	if !o.source.local && !o.dryRun && o.save == "" {
+		command = newInvocation(commandLine, fmt.Sprintf("%q %x", output.Units.Columns, piped.Sum(nil)))
+		command.temporary, command.parallel = []string{pipedInputFolder(dir), packagesFolder(dir)}, &output.Parallel
+		if resumed, err := offerResume(ctx, con, login, command, 0); resumed || err != nil {
 			return err
 		}
 	}
 	for _, note := range translated.Notes {
-		a.say("%s", note)
+		con.say("%s", note)
 	}
 	translated.PackagesDir, translated.ReplacePackages = filepath.Clean(strings.TrimSuffix(o.save, filepath.Ext(o.save))+"-packages"), o.replace
 	if o.save == "" {
@@ -157,9 +159,14 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		defer func() { err = errors.Join(err, os.RemoveAll(translated.PackagesDir)) }()
 	}
 	for _, warning := range translated.Warnings {
-		a.warn(warning)
+		con.warn(warning)
 	}
-	return a.runOneLine(ctx, dir, o)
+	if o.save != "" {
+		return saveJob(ctx, con, login, o)
+	} else if o.dryRun {
+		return printCommands(ctx, con, login, o.source, output.Units)
+	}
+	return runOneLine(ctx, con, login, command, dir, output, o)
 }
 
 // pipedInputFolder returns the folder for the input of --pipe. dir is the temporary results folder.
@@ -168,53 +175,43 @@ func pipedInputFolder(dir string) string { return dir + "-input" }
 // packagesFolder returns the folder for the copies of the user's packages. The job's globs skip such a name without a warning.
 func packagesFolder(dir string) string { return ".gridctl-" + dir + "-packages" }
 
-// runOneLine saves, prints or runs the one-line job. dir is its temporary results folder.
-func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (err error) {
-	if o.save != "" {
-		return a.saveJob(ctx, o)
-	}
-	if o.dryRun {
-		return a.endParallel(dir, a.printCommands(ctx))
-	}
-	if o.joblog != "" {
-		if err := a.oneLine.startLog(o.joblog, o.replace); err != nil {
+// runOneLine runs the job here or on the grid. dir is its temporary results folder.
+func runOneLine(ctx context.Context, con *Console, login *Login, command invocation, dir string, output *replay, o parallelOptions) error {
+	if o.source.joblog != "" {
+		if err := output.startLog(o.source.joblog, o.replace); err != nil {
 			return err
 		}
 	}
 	wanted := resultsOptions{Options: deliver.Options{Dir: dir, Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export}}
-	wanted.Collect, wanted.Temporary = ".", true
-	if o.local {
-		err = a.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted})
-	} else {
-		err = a.submit(ctx, submitOptions{job: stdinPath, results: wanted})
+	wanted.Collect, wanted.Temporary, wanted.replay, wanted.allow = ".", true, output, o.source.allow
+	if o.source.local {
+		return endDelivery(con, login, nil, &wanted, runJob(ctx, con, login, runOptions{source: o.source, cores: runtime.NumCPU(), results: wanted}))
 	}
-	return a.endParallel(dir, errors.Join(err, a.oneLine.saveLog(&wanted.Options)))
+	return runSubmit(ctx, con, login, command, submitOptions{source: o.source, results: wanted})
 }
 
-// translate reads the values or the piped input, and returns the job. piped gets a copy of the input of --pipe.
-func (a *app) translate(ctx context.Context, args []string, o parallelOptions, piped io.Writer) (*parallel.Job, error) {
+// translate reads the values or the piped input, and returns the job and its arguments as they were typed. piped gets a copy of
+// the input of --pipe.
+func translate(ctx context.Context, con *Console, args []string, o parallelOptions, piped io.Writer) (_ *parallel.Job, typed []string, _ error) {
 	caller, err := parallel.CurrentCaller()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	o.job.Caller, o.job.Result, o.job.Env = caller, o.export.From, a.env
-	typed, err := o.job.RestoreQuotes(args)
+	o.job.Caller, o.job.Result, o.job.Env = caller, o.export.From, o.source.env
+	typed, err = o.job.RestoreQuotes(args)
 	if err != nil {
-		return nil, err
-	}
-	if !slices.Equal(typed, args) { // A command that differs only in its quotes must not resume this job.
-		a.args = slices.Concat(a.args[:len(a.args)-len(args)], typed)
+		return nil, nil, err
 	}
 	var translated *parallel.Job
 	if err := draft.Interruptibly(ctx, func() (err error) {
-		if translated, err = parallel.Translate(typed, a.stdin, o.job); err != nil || o.job.PipedFile == "" {
+		if translated, err = parallel.Translate(typed, con.stdin, o.job); err != nil || o.job.PipedFile == "" {
 			return err
 		}
-		return savePipedInput(o.job.PipedFile, io.TeeReader(a.stdin, piped))
+		return savePipedInput(o.job.PipedFile, io.TeeReader(con.stdin, piped))
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return translated, nil
+	return translated, typed, nil
 }
 
 // savePipedInput copies standard input into a new folder. A job reads its files several times.
@@ -238,39 +235,19 @@ func savePipedInput(path string, stdin io.Reader) error {
 }
 
 // printCommands is --dry-run. It checks the job, and lists all files that its units would get or lack.
-func (a *app) printCommands(ctx context.Context) error {
-	loaded, err := a.prepare(ctx, stdinPath, draft.Check)
+func printCommands(ctx context.Context, con *Console, login *Login, source jobSource, units parallel.Units) error {
+	loaded, err := prepare(ctx, con, login, source, draft.Check)
 	if err != nil {
 		return err
 	}
-	contents := loaded.Contents(nil)
-	loaded.Warn(contents, a.notify)
-	a.say("would send %s", sent.Describe(contents).Phrase)
-	rows := sentRows(contents, len(contents.Files))
-	if _, named := draft.DescribeMissing(loaded.notSent()); len(named) < len(loaded.notSent()) {
-		rows = append(rows, missingRows(loaded.notSent())...)
-	}
-	for _, row := range rows {
-		a.say("%s", strings.Join(row, ": "))
-	}
-	out := bufio.NewWriter(a.output(a.stdout))
+	listFiles(con, loaded)
+	out := bufio.NewWriter(con.output(con.stdout))
 	for unit := range loaded.Spec.Job.Units {
-		if _, err := fmt.Fprintln(out, a.oneLine.Units.Tag(unit)+a.oneLine.Units.Command(unit)); err != nil {
+		if _, err := fmt.Fprintln(out, units.Tag(unit)+units.Command(unit)); err != nil {
 			return err
 		}
 	}
 	return out.Flush()
-}
-
-// endParallel deletes the temporary results folder if everything in it was delivered.
-func (a *app) endParallel(dir string, err error) error {
-	if err = a.endWait(err); err == nil {
-		return os.RemoveAll(dir)
-	}
-	if _, missing := os.Stat(dir); missing == nil && !errors.As(err, new(*incompleteError)) { // The count of failed units names it.
-		a.say("the units' results stay in %s", dir)
-	}
-	return err
 }
 
 // checkSave refuses --save before any of the job's files is written.
@@ -282,23 +259,19 @@ func (o *parallelOptions) checkSave() error {
 	case filepath.Dir(o.save) != ".":
 		return jobs.Errorf(jobs.Invalid, "--save %s: expected a name in the current folder, because the job's paths are relative to it", o.save)
 	case err == nil && !o.replace:
-		return existsError(o.save)
+		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", o.save), "--replace overwrites it")
 	}
 	return nil
 }
 
-func existsError(name string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", name), "--replace overwrites it")
-}
-
 // saveJob also saves a job that has mistakes, so that the user can correct them.
-func (a *app) saveJob(ctx context.Context, o parallelOptions) error {
-	loaded, err := a.prepare(ctx, stdinPath, draft.Save)
+func saveJob(ctx context.Context, con *Console, login *Login, o parallelOptions) error {
+	loaded, err := prepare(ctx, con, login, o.source, draft.Save)
 	problems, hasProblems := errors.AsType[manifest.Problems](err)
 	if err != nil && !hasProblems {
 		return err
 	}
-	yaml, err := a.oneLine.Definition.YAML()
+	yaml, err := o.source.Line.Definition.YAML()
 	if err != nil {
 		return err
 	}
@@ -315,11 +288,11 @@ func (a *app) saveJob(ctx context.Context, o parallelOptions) error {
 		return fmt.Errorf("write %s: %w", o.save, err)
 	}
 	o.export.Collect = "."
-	a.say("wrote %s, which you can run with: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
+	con.say("wrote %s, which you can run with: gridctl submit %[1]s --wait%s", wording.QuotePath(o.save), allowArguments(o.source.allow)+exportArguments(o.export))
 	if hasProblems {
-		a.warn("the saved job cannot run yet, and may lack packages: " + problems.Error())
+		con.warn("the saved job cannot run yet, and may lack packages: " + problems.Error())
 	} else { // The saved job names each match of a glob, so submit will not warn of private ones.
-		loaded.Warn(loaded.Contents(nil), a.notify)
+		loaded.Warn(loaded.Contents(nil), con.notify)
 	}
 	return nil
 }

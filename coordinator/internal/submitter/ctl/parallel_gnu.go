@@ -37,7 +37,7 @@ func (o *parallelOptions) gnuFlags(cmd *cobra.Command) {
 	f.StringVar(&job.TagString, "tagstring", "", "start each line of output with `TEXT`, which may have placeholders")
 	f.BoolVarP(&o.printCommands, "print-commands", "v", false, "print each unit's command before its output")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the commands and the files that would be sent, and run nothing")
-	f.StringVar(&o.joblog, "joblog", "", "write each unit's PC, run time and exit code to `FILE`")
+	f.StringVar(&o.source.joblog, "joblog", "", "write each unit's PC, run time and exit code to `FILE`")
 	f.StringVar(&job.Halt, "halt", "", "hold the job after failed units: `WHEN` is never, or soon,fail=N")
 	f.UintVar(&job.Tries, "retries", 0, "try a failing unit this `NUMBER` of times in all (default 3)")
 	addIneffectiveFlags(f, &job.Jobs)

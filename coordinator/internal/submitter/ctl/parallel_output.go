@@ -14,71 +14,66 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/parallel"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
 
-// oneLineJob prints and logs the units of gridctl parallel.
-type oneLineJob struct {
-	*parallel.Job // nil if the command was resumed
+// replay prints and logs the output of units whose results folder is temporary, as GNU parallel does.
+type replay struct {
 	pending.Parallel
-
-	pipedDigest []byte // of the input of --pipe
 	log         bytes.Buffer
 	shownErrors map[jobs.Digest]bool // the standard error of failed units; nil if repeated ones are printed too
-	local       bool                 // it runs on this machine
 }
 
-// replay is deliver.Hooks.Replay.
-func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr io.Writer) error {
+// writeUnit is deliver.Hooks.Replay.
+func (r *replay) writeUnit(folder *results.Folder, unit uint64, stdout, stderr io.Writer) error {
 	meta, err := folder.ReadMeta(unit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // The unit has not run.
 	} else if err != nil {
 		return err
 	}
-	out := &taggedOutput{to: stdout, tag: j.Units.Tag(unit)}
-	if j.PrintCommands {
-		if _, err := fmt.Fprintln(stdout, j.Units.Command(unit)); err != nil {
+	out := &taggedOutput{to: stdout, tag: r.Units.Tag(unit)}
+	if r.PrintCommands {
+		if _, err := fmt.Fprintln(stdout, r.Units.Command(unit)); err != nil {
 			return err
 		}
 	}
 	var messages bytes.Buffer
 	err = folder.CopyOutput(unit, out, &taggedOutput{to: &messages, tag: out.tag})
-	if meta.Failure == nil || j.shownErrors == nil || j.isNewError(messages.Bytes()) {
+	if meta.Failure == nil || r.shownErrors == nil || r.isNewError(messages.Bytes()) {
 		_, writeErr := messages.WriteTo(stderr)
 		err = errors.Join(err, writeErr)
 	}
-	if j.LogPath != "" {
+	if r.LogPath != "" {
 		exit := int64(meta.ExitCode)
 		if meta.Failure != nil && exit == 0 { // It exceeded a limit.
 			exit = -1
 		}
-		fmt.Fprintf(&j.log, "%d\t%s\t%.3f\t%10.3f\t0\t%d\t%d\t0\t%s\n", unit+1, cmp.Or(fmt.Sprintf("%.12s", meta.Agent), ":"),
-			float64(j.LogStart.UnixMilli())/1000, meta.WallSeconds, out.bytes, exit, strings.ReplaceAll(j.Units.Command(unit), "\n", " "))
+		fmt.Fprintf(&r.log, "%d\t%s\t%.3f\t%10.3f\t0\t%d\t%d\t0\t%s\n", unit+1, cmp.Or(fmt.Sprintf("%.12s", meta.Agent), ":"),
+			float64(r.LogStart.UnixMilli())/1000, meta.WallSeconds, out.bytes, exit, strings.ReplaceAll(r.Units.Command(unit), "\n", " "))
 	}
 	return err
 }
 
 // isNewError reports whether no earlier failed unit had exactly this standard error.
-func (j *oneLineJob) isNewError(stderr []byte) bool {
+func (r *replay) isNewError(stderr []byte) bool {
 	digest := jobs.DigestOf(stderr)
-	isNew := !j.shownErrors[digest]
-	j.shownErrors[digest] = true
+	isNew := !r.shownErrors[digest]
+	r.shownErrors[digest] = true
 	return isNew
 }
 
 // startLog checks the file of --joblog before any unit runs.
-func (j *oneLineJob) startLog(path string, replace bool) error {
+func (r *replay) startLog(path string, replace bool) error {
 	if _, err := os.Lstat(path); err == nil && !replace {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "--joblog: %s exists", path), "choose another name, or pass --replace to overwrite it")
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err != nil || strings.HasPrefix(path, "+") {
 		return jobs.Errorf(jobs.Invalid, "--joblog %s: expected a new file in an existing folder", path)
 	}
-	j.LogPath, j.LogStart = path, time.Now()
+	r.LogPath, r.LogStart = path, time.Now()
 	return nil
 }
 
@@ -88,16 +83,16 @@ type joblogError struct{ error }
 func (e joblogError) Unwrap() error { return e.error }
 
 // saveLog writes the file of --joblog, in GNU parallel's columns, if any unit has ended.
-func (j *oneLineJob) saveLog(o *deliver.Options) error {
+func (r *replay) saveLog(o *deliver.Options) error {
 	const header = "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n"
-	if j.log.Len() == 0 {
+	if r.log.Len() == 0 {
 		return nil
 	}
-	text := header + j.log.String()
-	if (!o.Replace || o.Protection.Covers(j.LogPath)) && hasOtherLines(j.LogPath, text) {
-		return joblogError{deliver.ProtectedError(j.LogPath)}
+	text := header + r.log.String()
+	if (!o.Replace || o.Protection.Covers(r.LogPath)) && hasOtherLines(r.LogPath, text) {
+		return joblogError{deliver.ProtectedError(r.LogPath)}
 	}
-	if err := os.WriteFile(j.LogPath, []byte(text), 0o666); err != nil { //nolint:gosec // The user's umask applies.
+	if err := os.WriteFile(r.LogPath, []byte(text), 0o666); err != nil { //nolint:gosec // The user's umask applies.
 		return joblogError{err}
 	}
 	return nil

@@ -15,12 +15,12 @@ import (
 )
 
 // askNewPassphrase reads a passphrase, twice if a user types it.
-func (a *app) askNewPassphrase(ctx context.Context) (string, error) {
-	first, err := a.askSecret(ctx, "Passphrase (empty for none)")
-	if _, typed := a.inputTerminal(); err != nil || !typed {
+func (con *Console) askNewPassphrase(ctx context.Context) (string, error) {
+	first, err := con.askSecret(ctx, "Passphrase (empty for none)")
+	if _, typed := con.inputTerminal(); err != nil || !typed {
 		return first, err
 	}
-	second, err := a.askSecret(ctx, "Repeat the passphrase")
+	second, err := con.askSecret(ctx, "Repeat the passphrase")
 	if err == nil && second != first {
 		return "", jobs.Errorf(jobs.Invalid, "the two passphrases differ")
 	}
@@ -28,8 +28,8 @@ func (a *app) askNewPassphrase(ctx context.Context) (string, error) {
 }
 
 // inputTerminal returns the descriptor of standard input, and whether it is a terminal.
-func (a *app) inputTerminal() (fd int, _ bool) {
-	in, ok := a.stdin.(*os.File)
+func (con *Console) inputTerminal() (fd int, _ bool) {
+	in, ok := con.stdin.(*os.File)
 	if !ok {
 		return 0, false
 	}
@@ -37,16 +37,16 @@ func (a *app) inputTerminal() (fd int, _ bool) {
 }
 
 // askSecret reads a line from the terminal without showing it, or else the next line of standard input.
-func (a *app) askSecret(ctx context.Context, prompt string) (_ string, err error) {
-	read := a.nextInputLine
-	if fd, typed := a.inputTerminal(); typed {
+func (con *Console) askSecret(ctx context.Context, prompt string) (_ string, err error) {
+	read := con.nextInputLine
+	if fd, typed := con.inputTerminal(); typed {
 		state, stateErr := term.GetState(fd)
 		if stateErr != nil {
 			return "", fmt.Errorf("read the passphrase: %w", stateErr)
 		}
-		fmt.Fprintf(a.stderr, "%s: ", prompt)
+		fmt.Fprintf(con.stderr, "%s: ", prompt)
 		defer func() { // An interrupt leaves ReadPassword waiting, with the echo off.
-			fmt.Fprintln(a.stderr)
+			fmt.Fprintln(con.stderr)
 			err = errors.Join(err, term.Restore(fd, state))
 		}()
 		read = func() (string, error) {
@@ -74,9 +74,9 @@ func (a *app) askSecret(ctx context.Context, prompt string) (_ string, err error
 
 // nextInputLine returns a line of standard input without its line ending, or a byte-order mark as PowerShell adds it. At the end of
 // the input, the line is empty.
-func (a *app) nextInputLine() (string, error) {
-	lines := bufio.NewReader(a.stdin) // It returns a.stdin itself from the second call on.
-	a.stdin = lines
+func (con *Console) nextInputLine() (string, error) {
+	lines := bufio.NewReader(con.stdin) // It returns con.stdin itself from the second call on.
+	con.stdin = lines
 	line, err := lines.ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err

@@ -12,6 +12,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 	"golang.org/x/term"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 )
@@ -43,12 +44,12 @@ type progressState struct {
 
 // startProgress shows progress on standard error until Close. workers is the noun for one of what works. history is
 // in use until then, and lets a later display continue the estimate.
-func (a *app) startProgress(workers string, history *pace.Pace) *progress {
+func (con *Console) startProgress(workers string, history *pace.Pace) *progress {
 	p := &progress{workers: workers, pace: history}
-	if isTerminal(a.stderr) {
-		p.showBar(mpb.WithOutput(a.stderr))
+	if isTerminal(con.stderr) {
+		p.showBar(mpb.WithOutput(con.stderr))
 	} else {
-		p.showLines(a.stderr, lineEvery)
+		p.showLines(con.stderr, lineEvery)
 	}
 	return p
 }
@@ -151,14 +152,14 @@ func (p *progress) text(now time.Time) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.state
-	parts := []string{fmt.Sprintf("%d of %s", s.done, count(s.total, "unit"))}
+	parts := []string{fmt.Sprintf("%d of %s", s.done, program.Count(s.total, "unit"))}
 	if s.failed > 0 {
 		parts = append(parts, fmt.Sprintf("%d failed", s.failed))
 	}
 	if s.first != "" {
 		return strings.Join(append(parts, s.first), ", ")
 	}
-	parts = append(parts, count(s.workers, p.workers))
+	parts = append(parts, program.Count(s.workers, p.workers))
 	if left := pace.Left(p.pace.Estimate(now).Left); left != "" {
 		parts = append(parts, left+" left")
 	}

@@ -24,12 +24,12 @@ type byteProgress struct {
 }
 
 // showBytes shows progress on standard error until stop is called: a bar on a terminal, otherwise a line every few seconds.
-func (a *app) showBytes(action string, bytes func() (done, total int64)) (stop func()) {
+func (con *Console) showBytes(action string, bytes func() (done, total int64)) (stop func()) {
 	p := newByteProgress(action, bytes)
-	if isTerminal(a.stderr) {
-		return p.showBar(mpb.WithOutput(a.stderr))
+	if isTerminal(con.stderr) {
+		return p.showBar(mpb.WithOutput(con.stderr))
 	}
-	return p.showLines(a.stderr)
+	return p.showLines(con.stderr)
 }
 
 func newByteProgress(action string, bytes func() (done, total int64)) *byteProgress {

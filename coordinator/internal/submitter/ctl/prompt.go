@@ -14,40 +14,40 @@ import (
 )
 
 // mayAsk reports whether there is a person to ask: both ends are a terminal.
-func (a *app) mayAsk() bool {
-	in, ok := a.stdin.(*os.File)
-	return ok && term.IsTerminal(int(in.Fd())) && isTerminal(a.stderr)
+func (con *Console) mayAsk() bool {
+	in, ok := con.stdin.(*os.File)
+	return ok && term.IsTerminal(int(in.Fd())) && isTerminal(con.stderr)
 }
 
 // ask asks a person who is at a terminal to say yes; without one the answer is unasked.
-func (a *app) ask(ctx context.Context, question string, unasked bool) (bool, error) {
-	if !a.mayAsk() {
+func (con *Console) ask(ctx context.Context, question string, unasked bool) (bool, error) {
+	if !con.mayAsk() {
 		return unasked, nil
 	}
-	return a.askOn(ctx, a.stdin, question)
+	return con.askOn(ctx, con.stdin, question)
 }
 
 // openKeyboard returns the terminal even if the command takes data from standard input, or nil. A script prevents questions by
 // redirecting standard error, or standard input from the null device.
-func (a *app) openKeyboard() *keyboard.Keyboard {
-	if !isTerminal(a.stderr) {
+func (con *Console) openKeyboard() *keyboard.Keyboard {
+	if !isTerminal(con.stderr) {
 		return nil
 	}
-	return keyboard.Open(a.stdin)
+	return keyboard.Open(con.stdin)
 }
 
 // askDespitePipe is ask for a command that may take data from standard input.
-func (a *app) askDespitePipe(ctx context.Context, question string, unasked bool) (bool, error) {
-	k := a.openKeyboard()
+func (con *Console) askDespitePipe(ctx context.Context, question string, unasked bool) (bool, error) {
+	k := con.openKeyboard()
 	if k == nil {
 		return unasked, nil
 	}
 	defer k.Close()
-	return a.askOn(ctx, k, question)
+	return con.askOn(ctx, k, question)
 }
 
-func (a *app) askOn(ctx context.Context, keys io.Reader, question string) (bool, error) {
-	if _, err := fmt.Fprintf(a.stderr, "%s [y/N] ", question); err != nil {
+func (con *Console) askOn(ctx context.Context, keys io.Reader, question string) (bool, error) {
+	if _, err := fmt.Fprintf(con.stderr, "%s [y/N] ", question); err != nil {
 		return false, fmt.Errorf("ask: %w", err)
 	}
 	answer := make(chan string, 1)
@@ -64,7 +64,7 @@ func (a *app) askOn(ctx context.Context, keys io.Reader, question string) (bool,
 		}
 		return false, nil
 	case <-ctx.Done():
-		fmt.Fprintln(a.stderr) // Ends the line of the question.
+		fmt.Fprintln(con.stderr) // Ends the line of the question.
 		return false, context.Cause(ctx)
 	}
 }

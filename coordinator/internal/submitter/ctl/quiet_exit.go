@@ -26,10 +26,6 @@ func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
 	if quiet == 0 {
 		return false
 	}
-	remedy := "add success_codes: [0, 1] to job.yaml"
-	if d.options.Temporary {
-		remedy = "pass --success-codes 0,1"
-	}
-	d.hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + remedy)
+	d.con.hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + d.adviser.AcceptExitCode1)
 	return others == 0
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newReplaceCommand(a *app) *cobra.Command {
+func newReplaceCommand(con *Console, login *Login) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
 		Short: "Retire the old entry of a reinstalled machine (operators)",
@@ -24,12 +25,12 @@ func newReplaceCommand(a *app) *cobra.Command {
 		Example: "  gridctl replace 02ed03c2 5be1a7d0",
 		Args:    exactly("OLD NEW"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withGrid(cmd.Context(), func(g *gridclient.Client) error { return a.replaceMachine(cmd.Context(), g, args) })
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return replaceMachine(cmd.Context(), con, g, args, login.loginFlags) })
 		},
 	}
 }
 
-func (a *app) replaceMachine(ctx context.Context, g *gridclient.Client, names []string) error {
+func replaceMachine(ctx context.Context, con *Console, g *gridclient.Client, names, loginFlags []string) error {
 	matches, err := lookUpEnrolled(ctx, g, "replace", names)
 	if err != nil {
 		return err
@@ -37,7 +38,7 @@ func (a *app) replaceMachine(ctx context.Context, g *gridclient.Client, names []
 	if old := &matches[0]; len(old.earlier) == 1 { // OLD gains no access, so a host name may mean its replaced entry.
 		old.machineView, old.earlier = old.earlier[0], nil
 	}
-	machines, err := confirmedMachines(matches, "replace", a.loginFlags...)
+	machines, err := confirmedMachines(matches, "replace", loginFlags...)
 	if err != nil {
 		return err
 	}
@@ -50,15 +51,15 @@ func (a *app) replaceMachine(ctx context.Context, g *gridclient.Client, names []
 		return err
 	}
 	for _, group := range reply.GetGroups() {
-		a.say("%s is in group %s", successor.label(), clean(group))
+		con.say("%s is in group %s", successor.label(), group)
 	}
-	a.say("%s is revoked; its results still count", old.label())
+	con.say("%s is revoked; its results still count", old.label())
 	if old.Drained && !successor.Drained {
-		a.say("%s was drained, but its successor is not; to drain that too: gridctl drain %s", old.label(), successor.id.Short())
+		con.say("%s was drained, but its successor is not; to drain that too: gridctl drain %s", old.label(), successor.id.Short())
 	}
 	stranded, err := shortJobIDs(reply.GetStrandedJobs())
 	if len(stranded) > 0 {
-		a.notify(notice.Warningf("%s cannot finish: %s", count(len(stranded), "confidential job"), strings.Join(stranded, " ")).
+		con.notify(notice.Warningf("%s cannot finish: %s", program.Count(len(stranded), "confidential job"), strings.Join(stranded, " ")).
 			WithHint("the submitter of each has to " + why.StrandedRemedy))
 	}
 	return err

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 // resultsOptions are the flags of the commands that deliver results.
@@ -19,7 +19,8 @@ type resultsOptions struct {
 	deliver.Options
 	timeout time.Duration
 	combine string   // job.yaml whose combine step replaces the job's
-	allow   []string // for that job.yaml
+	allow   []string // the folders of --allow, for that job.yaml and for hints
+	replay  *replay  // prints the units' output if the folder is temporary
 
 	followJSON bool // --follow has -o json
 	// origin is the folder to which the paths are relative, if the user's shell is in another one, as it can be for resume.
@@ -59,9 +60,6 @@ func (o *resultsOptions) checkWaitFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// defaultDir returns the results folder of a job without -d.
-func defaultDir(m *manifest.Manifest) string { return m.Name + "-results" }
-
 const sealFlag = "seal"
 
 // sealingOf reads --seal. byDefault applies without that flag.
@@ -75,7 +73,7 @@ func sealingOf(cmd *cobra.Command, seal bool, byDefault deliver.Sealing) deliver
 	return deliver.SealNever
 }
 
-func newResultsCommand(a *app) *cobra.Command {
+func newResultsCommand(con *Console, login *Login) *cobra.Command {
 	var o resultsOptions
 	var seal, verify bool
 	var format string
@@ -96,14 +94,14 @@ func newResultsCommand(a *app) *cobra.Command {
 		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Seal, o.SkipVerify, o.Overwrite = sealingOf(cmd, seal, deliver.SealAsk), !verify, true
-			if o.allow = a.allow; len(o.allow) > 0 && o.combine == "" {
+			if len(o.allow) > 0 && o.combine == "" {
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
 			o.NoFolder = (o.Table != "" || o.Concat) && !o.needsFolder()
-			if err := a.applyFollow(cmd, &o, format); err != nil {
+			if err := applyFollow(con, cmd, &o, format); err != nil {
 				return err
 			}
-			return a.results(cmd.Context(), args[0], o)
+			return runResults(cmd.Context(), con, login, args[0], o)
 		},
 	}
 	o.flags(cmd)
@@ -114,20 +112,38 @@ func newResultsCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVarP(&format, outputFlagName, "o", "", "with --follow: the `FORMAT` json prints one JSON line per unit")
 	cmd.Flags().BoolVar(&o.Concat, "concat", false, "print the standard output of all units instead of writing a folder")
 	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
-	a.allowFlag(cmd)
+	allowFlag(cmd, &o.allow)
 	return cmd
 }
 
-func (a *app) results(ctx context.Context, name string, o resultsOptions) error {
+func runResults(ctx context.Context, con *Console, login *Login, name string, o resultsOptions) error {
 	if err := o.check(); err != nil {
 		return err
 	}
 	return within(ctx, o.timeout, func(ctx context.Context) error {
-		return a.withJob(ctx, name, func(j *job.Job) error {
+		return login.withJob(ctx, name, func(j *job.Job) error {
 			if err := j.CheckCurrent(name); err != nil {
 				return err
+			} else if o.combine != "" {
+				return deliverWithCombine(ctx, con, login, j, o)
 			}
-			return a.deliverJob(ctx, j, o, nil)
+			return deliverJob(ctx, con, login, j, request{options: o})
 		})
 	})
+}
+
+// deliverWithCombine loads the job.yaml of --combine before the wait, so that its mistakes show at once.
+func deliverWithCombine(ctx context.Context, con *Console, login *Login, j *job.Job, o resultsOptions) error {
+	if err := j.CheckReadable(); err != nil {
+		return err
+	}
+	corrected, err := loadJob(ctx, con, login, jobSource{Source: draft.Source{Path: o.combine}, allow: o.allow})
+	if err != nil {
+		return err
+	}
+	combiner := deliver.CombineLocal(corrected.build, corrected.plan)
+	if combiner == nil {
+		return jobs.Errorf(jobs.Invalid, "--combine: %s has no combine step", o.combine)
+	}
+	return deliverJob(ctx, con, login, j, request{options: o, combiner: combiner, adviser: corrected.Adviser})
 }

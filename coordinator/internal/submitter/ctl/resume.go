@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
@@ -23,7 +23,7 @@ type resumeOptions struct {
 	timeout time.Duration
 }
 
-func newResumeCommand(a *app) *cobra.Command {
+func newResumeCommand(con *Console, login *Login) *cobra.Command {
 	var o resumeOptions
 	cmd := &cobra.Command{
 		Use:   "resume [JOB]",
@@ -37,20 +37,20 @@ func newResumeCommand(a *app) *cobra.Command {
 		Example: "  gridctl resume\n  gridctl resume 841e1e >resumed.txt",
 		Args:    atMostOneJob,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			store, listing, err := a.listPending()
+			store, listing, err := login.listPending()
 			if err != nil {
 				return err
 			}
 			meant := candidates(listing, args)
 			if len(meant.Interrupted) == 1 {
-				return a.resume(cmd.Context(), store, meant.Interrupted[0].Job, o)
+				return runResume(cmd.Context(), con, login, store, meant.Interrupted[0].Job, o)
 			}
 			for _, r := range listing.Interrupted {
 				if r.Ended && (len(args) == 0 || args[0] == r.Name) {
-					a.say("job %s has ended, but its finished units can be delivered until %s: %s", r.Job.Short(), untilText(r.Expires), a.resumeCommand(r.Job))
+					con.say("job %s has ended, but its finished units can be delivered until %s: %s", r.Job.Short(), untilText(r.Expires), login.resumeCommand(r.Job))
 				}
 			}
-			return a.explainCandidates(meant)
+			return explainCandidates(con, login, meant)
 		},
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing files, also those that have changed since the submission")
@@ -72,18 +72,18 @@ func candidates(l pending.Listing, args []string) pending.Listing {
 }
 
 // explainCandidates returns the error for any other number of interrupted commands than one.
-func (a *app) explainCandidates(l pending.Listing) error {
+func explainCandidates(con *Console, login *Login, l pending.Listing) error {
 	switch {
 	case len(l.Interrupted) > 1:
 		rows := [][]string{{"JOB", "STARTED", "FOLDER", "COMMAND"}}
 		for _, r := range l.Interrupted {
 			rows = append(rows, []string{r.Job.Short(), wording.Minute(r.Started), r.Folder.Path, r.Line})
 		}
-		if err := showTable(a.stderr, rows, 0); err != nil { // Standard output may be redirected to the file for the results.
+		if err := showTable(con.stderr, rows, 0); err != nil { // Standard output may be redirected to the file for the results.
 			return err
 		}
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d commands can be resumed", len(l.Interrupted)),
-			"choose one, such as the newest: %s", a.resumeCommand(l.Interrupted[len(l.Interrupted)-1].Job))
+			"choose one, such as the newest: %s", login.resumeCommand(l.Interrupted[len(l.Interrupted)-1].Job))
 	case len(l.Running) > 0:
 		return cannotResume(l.Running[0].Job, jobs.WithHint(pending.ErrRunning, "let that command finish, or end it and try again"))
 	}
@@ -95,45 +95,44 @@ func cannotResume(id jobs.JobID, cause error) error {
 	return fmt.Errorf("cannot resume job %s: %w", id.Short(), cause)
 }
 
-// resume takes the place of the interrupted command, and continues it from the point at which its job was submitted.
-func (a *app) resume(ctx context.Context, store pending.Store, id jobs.JobID, o resumeOptions) error {
+// runResume takes the place of the interrupted command, and continues it from the point at which its job was submitted.
+func runResume(ctx context.Context, con *Console, login *Login, store pending.Store, id jobs.JobID, o resumeOptions) error {
 	claim, err := store.Claim(id)
 	if err != nil {
 		return cannotResume(id, err)
 	}
-	wanted := resultsOptions{Options: claim.Options, origin: claim.Folder.Resolved}
+	wanted := resultsOptions{Options: claim.Options, origin: claim.Folder.Resolved, allow: claim.Allow}
 	if shell, err := pending.CurrentFolder(); err == nil && shell.Resolved == claim.Folder.Resolved { // After an error, hints use absolute paths.
 		wanted.origin = ""
 	}
-	if err := a.adopt(ctx, claim); err != nil {
+	if err := adopt(ctx, con, login, claim); err != nil {
 		return errors.Join(cannotResume(id, err), claim.Release())
 	}
 	if wanted.Replace = wanted.Replace || o.replace; !o.replace {
 		wanted.Protection.Since = claim.Started
 	}
+	r := request{options: wanted, claim: claim}
+	if claim.Parallel != nil {
+		r.options.replay, r.adviser = &replay{Parallel: *claim.Parallel}, draft.NewAdviser(draft.LineForm, con.notify)
+	}
 	err = within(ctx, o.timeout, func(ctx context.Context) error {
-		return a.withGrid(ctx, func(g *gridclient.Client) error {
-			j, err := job.Open(ctx, g, id.String(), job.Options{Notify: a.notify})
+		return login.withGrid(ctx, func(g *gridclient.Client) error {
+			j, err := job.Open(ctx, g, id.String(), job.Options{Notify: con.notify})
 			if jobs.KindOf(err) == jobs.NotFound {
-				return a.explainUnknownJob(ctx, g)
+				return explainUnknownJob(ctx, g, claim)
 			} else if err != nil {
 				return err
 			}
-			return a.deliverSubmitted(ctx, j, wanted, nil)
+			return deliverSubmitted(ctx, con, login, j, r)
 		})
 	})
-	if a.oneLine == nil {
-		return a.endWait(err)
-	}
-	return a.endParallel(wanted.Dir, errors.Join(err, a.oneLine.saveLog(&wanted.Options)))
+	return endDelivery(con, login, claim, &r.options, err)
 }
 
 // adopt gives this process the working directory and the settings of an interrupted command.
-func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
-	if a.config != "" {
-		if a.config, err = filepath.Abs(a.config); err != nil {
-			return err
-		}
+func adopt(ctx context.Context, con *Console, login *Login, c *pending.Claim) error {
+	if err := login.makeFolderAbsolute(); err != nil {
+		return err
 	}
 	if err := c.Folder.Enter(); err != nil {
 		return jobs.WithHint(err, "connect its drive or move it back, or run this in a new, empty folder: gridctl results %s --wait%s",
@@ -142,36 +141,30 @@ func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
 	if info, err := os.Lstat(c.Options.Dir); c.Options.Temporary && err == nil && !info.IsDir() { // A link would direct the download.
 		return jobs.WithHint(fmt.Errorf("%s in %s is no longer a folder", c.Options.Dir, c.Folder.Path), "delete it, and resume again")
 	}
-	a.say("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line)
-	if err := a.confirmTerminalOutput(ctx, c); err != nil {
-		return err
-	}
-	a.claim, a.format, a.allow = &resumableWait{Claim: c, resumed: true}, c.OutputFormat, c.Allow
-	if c.Parallel != nil {
-		a.oneLine = &oneLineJob{Parallel: *c.Parallel}
-	}
-	return nil
+	con.say("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line)
+	con.format = c.OutputFormat
+	return confirmTerminalOutput(ctx, con, login, c)
 }
 
 // confirmTerminalOutput asks before output that was meant for a file goes to the screen, because no other copy of it remains.
-func (a *app) confirmTerminalOutput(ctx context.Context, c *pending.Claim) error {
-	if !c.Redirected || !c.Options.PrintsOutput() || !isTerminal(a.stdout) {
+func confirmTerminalOutput(ctx context.Context, con *Console, login *Login, c *pending.Claim) error {
+	if !c.Redirected || !c.Options.PrintsOutput() || !isTerminal(con.stdout) {
 		return nil
 	}
-	agreed, err := a.ask(ctx, "the command's output went to a file or a pipe. Print it on the screen instead?", true)
+	agreed, err := con.ask(ctx, "the command's output went to a file or a pipe. Print it on the screen instead?", true)
 	if agreed || err != nil {
 		return err
 	}
-	return jobs.WithHint(errors.New("its output is not redirected"), "%s >NEW-FILE", a.resumeCommand(c.Job))
+	return jobs.WithHint(errors.New("its output is not redirected"), "%s >NEW-FILE", login.resumeCommand(c.Job))
 }
 
 // explainUnknownJob returns the error for a job that no peer knows. It abandons the command unless an absent peer may have the job.
-func (a *app) explainUnknownJob(ctx context.Context, g *gridclient.Client) error {
-	id := a.claim.Job
+func explainUnknownJob(ctx context.Context, g *gridclient.Client, claim *pending.Claim) error {
+	id := claim.Job
 	if !g.IsUnknown(ctx, id) {
 		return jobs.Errorf(jobs.Unavailable, "the machines that are online do not know job %s", id.Short())
 	}
-	a.claim.concluded = true
+	claim.Concluded = true
 	return jobs.WithHint(jobs.Errorf(jobs.NotFound, "the grid has no job %s: its upload was interrupted, or it was deleted", id.Short()),
 		"run the command again")
 }

@@ -4,20 +4,23 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
 
-func (d *delivery) isResumed() bool { return d.claim != nil && d.claim.resumed }
+func (d *delivery) isResumed() bool { return d.claim != nil && d.claim.Resumed }
 
 // conclude decides whether the command stays resumable if it fails. err is that of deliver.Run.
 func (d *delivery) conclude(ctx context.Context, err error) {
 	if d.claim != nil {
-		d.claim.concluded = ctx.Err() == nil && !d.staysResumable(err)
+		d.claim.Concluded = ctx.Err() == nil && !d.staysResumable(err)
 	}
 }
 
@@ -27,7 +30,7 @@ func (d *delivery) staysResumable(err error) bool {
 	switch {
 	case d.claim == nil:
 		return false
-	case d.claim.resumed:
+	case d.claim.Resumed:
 		return !d.IsFinal(err) || d.awaitsReplace() || d.TableKept || errors.Is(err, deliver.ErrNotVerified)
 	case isClosedOutput(err):
 		return !d.IsFinal(nil)
@@ -48,20 +51,20 @@ func (d *delivery) hasReplaceable() bool {
 // continueCommand returns the command that completes a delivery which is not final.
 func (d *delivery) continueCommand() string {
 	if d.claim != nil {
-		return d.resumeCommand(d.job.ID())
+		return d.login.resumeCommand(d.job.ID())
 	}
 	return d.options.fetchCommand(d.job)
 }
 
 // failureAdvice explains the first failure if it can. A resumed command gets the list of sent files from the grid.
 func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
-	if d.loaded != nil {
-		return draft.ExplainFailure(d.loaded.Spec, d.FailureTail)
+	if d.draft != nil {
+		return draft.ExplainFailure(d.draft.Spec, d.FailureTail)
 	}
 	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
 	if err := cmp.Or(err, inputsErr); err != nil {
-		d.say("cannot check whether the failed unit lacked a file: %v", err)
+		d.con.say("cannot check whether the failed unit lacked a file: %v", err)
 		return draft.Advice{}
 	}
 	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}
@@ -69,4 +72,50 @@ func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
 		spec.Inputs = append(spec.Inputs, in.Path)
 	}
 	return draft.ExplainFailure(spec, d.FailureTail)
+}
+
+// endDelivery ends a command whose delivery has returned err, and returns the error for the user. claim may be nil. A temporary
+// results folder is deleted if everything in it was delivered.
+func endDelivery(con *Console, login *Login, claim *pending.Claim, o *resultsOptions, err error) error {
+	if !o.Temporary {
+		return endWait(con, login, claim, err)
+	}
+	if err = endWait(con, login, claim, errors.Join(err, o.replay.saveLog(&o.Options))); err == nil {
+		return os.RemoveAll(o.Dir)
+	}
+	if _, missing := os.Stat(o.Dir); missing == nil && !isIncomplete(err) { // The count of failed units names it.
+		con.say("the units' results stay in %s", o.Dir)
+	}
+	return err
+}
+
+// endWait deletes the command's record, unless resuming can overcome its error. It returns the error for the user.
+func endWait(con *Console, login *Login, claim *pending.Claim, err error) error {
+	if claim == nil {
+		return err
+	}
+	end := claim.Release
+	switch {
+	case err == nil:
+		end = claim.Finish
+	case claim.Concluded && !errors.As(err, &joblogError{}):
+		end = claim.Discard
+	default:
+		err = hintAtResume(login, claim, err)
+	}
+	if err := end(); err != nil {
+		con.warn("cannot clean up: " + err.Error())
+	}
+	return err
+}
+
+// hintAtResume adds the next step to the error of a command that can be resumed.
+func hintAtResume(login *Login, claim *pending.Claim, err error) error {
+	switch command := login.resumeCommand(claim.Job); {
+	case errors.Is(err, deliver.ErrProtected):
+		return jobs.WithHint(err, "move it away and resume again, or overwrite it: %s --replace", command)
+	case jobs.HintOf(err) == "":
+		return jobs.WithHint(err, "to continue: %s", command)
+	}
+	return err
 }

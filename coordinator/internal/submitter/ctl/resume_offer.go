@@ -2,8 +2,6 @@ package ctl
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -15,8 +13,8 @@ import (
 )
 
 // offerResume handles a command line that repeats an interrupted one. It reports whether it has resumed that command.
-func (a *app) offerResume(ctx context.Context, timeout time.Duration) (resumed bool, _ error) {
-	store, listing, err := a.listPending()
+func offerResume(ctx context.Context, con *Console, login *Login, command invocation, timeout time.Duration) (resumed bool, _ error) {
+	store, listing, err := login.listPending()
 	if err != nil || len(listing.Interrupted) == 0 {
 		return false, nil // The submission reports a missing login, after any mistakes in the job.
 	}
@@ -24,17 +22,16 @@ func (a *app) offerResume(ctx context.Context, timeout time.Duration) (resumed b
 	if err != nil {
 		return false, err
 	}
-	fingerprint := a.fingerprint()
 	for _, r := range slices.Backward(listing.Interrupted) {
-		if r.Fingerprint != fingerprint || r.Folder.Resolved != folder.Resolved || r.Ended || a.discardIfUnknown(ctx, store, r.Job) {
+		if r.Fingerprint != command.fingerprint || r.Folder.Resolved != folder.Resolved || r.Ended || discardIfUnknown(ctx, con, login, store, r.Job) {
 			continue
 		}
-		a.say("the same command submitted job %s at %s, and has not delivered its results", r.Job.Short(), wording.Minute(r.Started))
-		agreed, err := a.askDespitePipe(ctx, "resume that job, which lacks any later changes to your files, instead of submitting a new one?", false)
+		con.say("the same command submitted job %s at %s, and has not delivered its results", r.Job.Short(), wording.Minute(r.Started))
+		agreed, err := con.askDespitePipe(ctx, "resume that job, which lacks any later changes to your files, instead of submitting a new one?", false)
 		if agreed {
-			return true, a.resume(ctx, store, r.Job, resumeOptions{timeout: timeout})
+			return true, runResume(ctx, con, login, store, r.Job, resumeOptions{timeout: timeout})
 		} else if err == nil {
-			a.hint(fmt.Sprintf("this command is a new job: finish the earlier one with %s, or stop it with gridctl cancel %s", a.resumeCommand(r.Job), r.Job.Short()))
+			con.hint(fmt.Sprintf("this command is a new job: finish the earlier one with %s, or stop it with gridctl cancel %s", login.resumeCommand(r.Job), r.Job.Short()))
 		}
 		return false, err
 	}
@@ -42,8 +39,8 @@ func (a *app) offerResume(ctx context.Context, timeout time.Duration) (resumed b
 }
 
 // discardIfUnknown deletes the record of a command that was killed before its job was admitted, and reports whether it has done so.
-func (a *app) discardIfUnknown(ctx context.Context, store pending.Store, id jobs.JobID) (discarded bool) {
-	err := a.withGrid(ctx, func(g *gridclient.Client) error {
+func discardIfUnknown(ctx context.Context, con *Console, login *Login, store pending.Store, id jobs.JobID) (discarded bool) {
+	err := login.withGrid(ctx, func(g *gridclient.Client) error {
 		if discarded = g.IsUnknown(ctx, id); !discarded {
 			return nil
 		}
@@ -54,17 +51,7 @@ func (a *app) discardIfUnknown(ctx context.Context, store pending.Store, id jobs
 		return claim.Discard()
 	})
 	if discarded && err != nil { // The submission reports a grid that cannot be reached.
-		a.warn(err.Error())
+		con.warn(err.Error())
 	}
 	return discarded
-}
-
-// fingerprint identifies the command line, together with the values that it has read from files or standard input.
-func (a *app) fingerprint() string {
-	sum := sha256.New()
-	fmt.Fprintf(sum, "%q", a.args)
-	if a.oneLine != nil {
-		fmt.Fprintf(sum, "%q %x", a.oneLine.Units.Columns, a.oneLine.pipedDigest)
-	}
-	return hex.EncodeToString(sum.Sum(nil))
 }

@@ -304,7 +304,7 @@ func resumeAfterSeal(d *desk) {
 func TestAClosedOutputConcludesOnlyTheOriginalCommand(t *testing.T) {
 	closed := &fs.PathError{Path: os.Stdout.Name(), Err: syscall.EPIPE}
 	for _, resumed := range []bool{false, true} {
-		d := &delivery{app: &app{claim: &resumableWait{resumed: resumed}}, Report: &deliver.Report{Stage: deliver.Exporting}}
+		d := &delivery{request: request{claim: &pending.Claim{Resumed: resumed}}, Report: &deliver.Report{Stage: deliver.Exporting}}
 		if d.staysResumable(errors.Join(closed)) != resumed || !d.staysResumable(errors.Join(closed, syscall.ENOSPC)) {
 			t.Errorf("wrong for resumed = %t", resumed)
 		}

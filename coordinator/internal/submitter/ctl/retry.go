@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -14,7 +15,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-func newRetryCommand(a *app) *cobra.Command {
+func newRetryCommand(con *Console, login *Login) *cobra.Command {
 	var o resultsOptions
 	var limits job.Limits
 	var seal bool
@@ -35,7 +36,7 @@ func newRetryCommand(a *app) *cobra.Command {
 				return err
 			}
 			return within(cmd.Context(), o.timeout, func(ctx context.Context) error {
-				return a.withJob(ctx, args[0], func(j *job.Job) error { return a.retry(ctx, j, limits, o) })
+				return login.withJob(ctx, args[0], func(j *job.Job) error { return runRetry(ctx, con, login, j, limits, o) })
 			})
 		},
 	}
@@ -51,26 +52,26 @@ func newRetryCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) retry(ctx context.Context, j *job.Job, limits job.Limits, o resultsOptions) error {
+func runRetry(ctx context.Context, con *Console, login *Login, j *job.Job, limits job.Limits, o resultsOptions) error {
 	retries, err := j.Retry(ctx, limits)
 	for _, r := range retries {
 		m := r.Manifest
-		a.say("submitted %s: %s, each with %s and %s", m.Name, count(m.Units, "failed unit"), memoryLimitText(m), m.Timeout)
-		err = errors.Join(err, a.show(submittedData(r.ID, m)))
+		con.say("submitted %s: %s, each with %s and %s", m.Name, program.Count(m.Units, "failed unit"), memoryLimitText(m), m.Timeout)
+		err = errors.Join(err, con.show(submittedData(r.ID, m)))
 	}
 	if err != nil {
 		return err
 	}
 	if len(retries) == 0 {
-		a.say("job %s has no failed units to retry", j.ID().Short())
+		con.say("job %s has no failed units to retry", j.ID().Short())
 	}
 	if open := j.Client().Status(ctx, j.Selected()).Open; open > 0 {
-		a.notify(notice.Infof("job %s also has %s with the original limits", j.ID().Short(), count(open, "unfinished unit")).
+		con.notify(notice.Infof("job %s also has %s with the original limits", j.ID().Short(), program.Count(open, "unfinished unit")).
 			WithHint("to change those, submit the job again"))
 	}
 	if o.Wait {
-		return a.deliverJob(ctx, j, o, nil)
+		return deliverJob(ctx, con, login, j, request{options: o})
 	}
-	a.hint(o.fetchCommand(j))
+	con.hint(o.fetchCommand(j))
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
@@ -28,7 +29,7 @@ import (
 const maxCores = 1024
 
 type runOptions struct {
-	job     string // path of job.yaml, or stdinPath
+	source  jobSource
 	results resultsOptions
 	unit    uint64
 	oneUnit bool // whether only that unit is run
@@ -39,7 +40,7 @@ type runOptions struct {
 	fullTrial bool // the one unit's trial run may go on to its end
 }
 
-func newRunCommand(a *app) *cobra.Command {
+func newRunCommand(con *Console, login *Login) *cobra.Command {
 	var o runOptions
 	cmd := &cobra.Command{
 		Use:   "run job.yaml",
@@ -52,19 +53,16 @@ func newRunCommand(a *app) *cobra.Command {
 		Example: "  gridctl run tour/job.yaml -d results\n  gridctl run tour/job.yaml --unit 3\n" +
 			"  gridctl run tour/job.yaml --unit 3 --interrupt 1s",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.oneUnit, a.folder.results = cmd.Flags().Changed("unit"), o.results
-			return a.run(cmd.Context(), o)
+			o.oneUnit, o.source.results = cmd.Flags().Changed("unit"), o.results.Options
+			return runJob(cmd.Context(), con, login, o)
 		},
 	}
-	fileFlag(cmd, &o.job)
-	a.allowFlag(cmd)
-	a.envFlag(cmd)
-	a.sendFolderFlag(cmd)
+	o.source.fileFlags(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.unit, "unit", 0, "run this unit only, and print its output")
 	f.StringVarP(&o.results.Dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")
 	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "cores to use")
-	f.DurationVar(&o.results.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
+	addTimeout(cmd, &o.results.timeout)
 	f.BoolVar(&o.results.Replace, "replace", false, "replace the results of the job before it changed once these are complete, and let --collect overwrite files")
 	freshFlag(cmd, &o.fresh)
 	exportFlags(cmd, &o.results.Exports)
@@ -74,10 +72,10 @@ func newRunCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) run(ctx context.Context, o runOptions) (err error) {
+func runJob(ctx context.Context, con *Console, login *Login, o runOptions) (err error) {
 	ctx, cancel := withTimeout(ctx, o.results.timeout)
 	defer cancel()
-	loaded, err := a.loadJob(ctx, o.job)
+	loaded, err := loadJob(ctx, con, login, o.source)
 	if err != nil {
 		return err
 	}
@@ -91,7 +89,7 @@ func (a *app) run(ctx context.Context, o runOptions) (err error) {
 	}
 	var log *slog.Logger
 	if o.interrupt > 0 { // it says why there is no checkpoint
-		log = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		log = slog.New(slog.NewTextHandler(con.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
 	pool, end, err := local.NewPool(o.cores, log)
 	if err != nil {
@@ -99,19 +97,19 @@ func (a *app) run(ctx context.Context, o runOptions) (err error) {
 	}
 	defer func() { err = errors.Join(err, end()) }()
 	if o.oneUnit {
-		return a.runUnit(ctx, j, pool, o)
+		return runUnit(ctx, con, j, pool, o)
 	}
-	return a.runAll(ctx, j, pool, o)
+	return runAll(ctx, con, j, pool, o)
 }
 
 func (o *runOptions) check(m *manifest.Manifest) error {
 	switch {
 	case o.oneUnit && o.unit >= m.Units:
-		return jobs.Errorf(jobs.Invalid, "--unit %d: the job has %s, from 0 to %d", o.unit, count(m.Units, "unit"), m.Units-1)
+		return jobs.Errorf(jobs.Invalid, "--unit %d: the job has %s, from 0 to %d", o.unit, program.Count(m.Units, "unit"), m.Units-1)
 	case o.cores < 1 || o.cores > maxCores:
 		return jobs.Errorf(jobs.Invalid, "--cores %d: expected 1 to %d", o.cores, maxCores)
 	case o.results.timeout < 0:
-		return jobs.Errorf(jobs.Invalid, "--timeout %s: expected more than 0", o.results.timeout)
+		return checkTimeout(o.results.timeout)
 	case o.interrupt < 0 || o.interrupt > 0 && !o.oneUnit:
 		return jobs.Errorf(jobs.Invalid, "--interrupt %s: expected more than 0, and --unit beside it", o.interrupt)
 	case o.fullTrial && !o.oneUnit:
@@ -123,13 +121,13 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 	}
 	o.cores = max(o.cores, m.UnitCores())
 	if o.results.Dir == "" && !o.oneUnit {
-		o.results.Dir = defaultDir(m)
+		o.results.Dir = deliver.DefaultDir(m)
 	}
 	return cmp.Or(o.results.check(), m.Supported())
 }
 
 // openResults opens the folder into which one unit is run.
-func (a *app) openResults(j *localJob, o runOptions) (*results.Folder, error) {
+func openResults(con *Console, j *localJob, o runOptions) (*results.Folder, error) {
 	label, err := j.Label(o.results.Replace)
 	if err != nil {
 		return nil, err
@@ -140,17 +138,17 @@ func (a *app) openResults(j *localJob, o runOptions) (*results.Folder, error) {
 	}
 	folder.SetParameters(j.Staged.Plan)
 	if folder.Replaced() {
-		a.say("the job has changed: its old results in %s are removed", o.results.Dir)
+		con.say("the job has changed: its old results in %s are removed", o.results.Dir)
 	}
 	return folder, nil
 }
 
 // runUnit runs one unit as a person does who wants to see what it does: once, and its output goes where a
 // program's output goes.
-func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o runOptions) (err error) {
+func runUnit(ctx context.Context, con *Console, j *localJob, pool results.Pool, o runOptions) (err error) {
 	var folder *results.Folder
 	if o.results.Dir != "" { // better refused now than when the unit has run
-		if folder, err = a.openResults(j, o); err != nil {
+		if folder, err = openResults(con, j, o); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, folder.Close()) }()
@@ -159,7 +157,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		return err
 	}
 	often := &interrupting{Pool: pool, after: o.interrupt}
-	printer := a.newUnitPrinter(logsOptions{})
+	printer := newUnitPrinter(con, streams{})
 	output := printer.print
 	if o.interrupt > 0 { // only the last run's output counts
 		pool, output = often, nil
@@ -175,24 +173,24 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 	}
 	r := &ran.Result
 	if output == nil {
-		if err := a.printOutput(r, logsOptions{}); err != nil {
+		if err := printOutput(con, r, streams{}); err != nil {
 			return err
 		}
 	}
-	a.warnOfLacking(j.loadedJob, o, r)
-	if err := a.showRunWarnings(fmt.Sprint("unit ", o.unit), r); err != nil {
+	warnOfLacking(con, j, o, r)
+	if err := showRunWarnings(con, fmt.Sprint("unit ", o.unit), r); err != nil {
 		return err
 	}
 	if o.interrupt > 0 {
-		a.showStops(often.stops)
+		showStops(con, often.stops)
 	}
 	if folder != nil {
-		if err := a.keepUnit(folder, r, o); err != nil {
+		if err := keepUnit(con, folder, r, o); err != nil {
 			return err
 		}
 	} else if n := len(r.Data().Files); n > 0 {
-		a.say("left %s: %s", count(n, "result file"), fileNames(r))
-		a.hint("-d DIR keeps them")
+		con.say("left %s: %s", program.Count(n, "result file"), fileNames(r))
+		con.hint("-d DIR keeps them")
 	}
 	if !r.Failure.Failed() {
 		return nil
@@ -202,21 +200,22 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		return err
 	}
 	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
-	return &incompleteError{jobs.WithHint(failure, "%s", a.adviceText(draft.ExplainFailure(j.Spec, stderr)))}
+	return markIncomplete(jobs.WithHint(failure, "%s", j.Adviser.FailureHint(draft.ExplainFailure(j.Spec, stderr))))
 }
 
-func (a *app) showStops(stops int) {
+func showStops(con *Console, stops int) {
 	if stops == 0 {
-		a.say("it was never stopped: it made no checkpoint before its end")
+		con.say("it was never stopped: it made no checkpoint before its end")
 	} else {
-		a.say("stopped %s, and it resumed from its checkpoint each time", count(stops, "time"))
+		con.say("stopped %s, and it resumed from its checkpoint each time", program.Count(stops, "time"))
 	}
 }
 
-func (a *app) printOutput(r *results.Result, o logsOptions) error {
+// printOutput prints the output of a finished run.
+func printOutput(con *Console, r *results.Result, o streams) error {
 	stdout, stdoutErr := r.Data().Stdout.Bytes()
 	stderr, stderrErr := r.Data().Stderr.Bytes()
-	printer := a.newUnitPrinter(o)
+	printer := newUnitPrinter(con, o)
 	printer.stderr.print(stderr)
 	printer.stdout.print(stdout)
 	return errors.Join(stdoutErr, stderrErr, printer.flush())
@@ -234,35 +233,35 @@ func fileNames(r *results.Result) string {
 	return strings.Join(names, ", ")
 }
 
-func (a *app) keepUnit(folder *results.Folder, r *results.Result, o runOptions) error {
+func keepUnit(con *Console, folder *results.Folder, r *results.Result, o runOptions) error {
 	folder.NoteVerified()
 	if _, whole := folder.Verified(o.unit); whole && r.Failure.Failed() {
-		a.say("the result that unit %d gave before stays in %s", o.unit, o.results.Dir)
+		con.say("the result that unit %d gave before stays in %s", o.unit, o.results.Dir)
 		return folder.Save()
 	}
 	if err := folder.Put(o.unit, r); err != nil {
 		return err
 	}
 	warning, err := folder.RenameWarning()
-	a.warn(warning)
+	con.warn(warning)
 	return errors.Join(err, folder.Save())
 }
 
-func (a *app) runAll(ctx context.Context, j *localJob, pool results.Pool, o runOptions) (err error) {
+func runAll(ctx context.Context, con *Console, j *localJob, pool results.Pool, o runOptions) (err error) {
 	source := &deliver.Local{Job: j.Job, Pool: pool, Cores: o.cores, Fresh: o.fresh}
 	if source.Label, err = j.Label(o.results.Replace); err != nil {
 		return err
 	}
-	if source.Selection, err = a.selectUnits(ctx, nil, j.Draft, j.build, job.SelectOptions{Fresh: o.fresh}); err != nil {
+	if source.Selection, err = selectUnits(ctx, con, nil, j.Draft, j.build, job.SelectOptions{Fresh: o.fresh}); err != nil {
 		return err
 	}
 	units := j.manifest.Units
 	var bar *progress
 	var done atomic.Uint64
 	source.OnStart = func(todo uint64) {
-		a.announce(units, todo, o)
+		announce(con, units, todo, o)
 		done.Store(units - todo)
-		bar = a.startProgress("core", &pace.Pace{})
+		bar = con.startProgress("core", &pace.Pace{})
 		bar.Update(localProgress(units-todo, 0, units, o.cores))
 		bar.First(j.preparation())
 	}
@@ -270,29 +269,29 @@ func (a *app) runAll(ctx context.Context, j *localJob, pool results.Pool, o runO
 		done.Store(finished)
 		bar.Update(localProgress(finished, failed, units, o.cores))
 	}
-	d := &delivery{app: a, options: o.results, manifest: j.manifest, loaded: j.loadedJob, combiner: deliver.CombineLocal(j.build, j.plan), failureHint: func(unit uint64) string {
-		if o.results.Temporary {
+	r := request{options: o.results, draft: j.Draft, combiner: deliver.CombineLocal(j.build, j.plan), failureHint: func(unit uint64) string {
+		if o.results.Temporary { // The unit's output has been printed.
 			return ""
 		}
-		return fmt.Sprintf("gridctl run --unit %d %s", unit, fileArgument(o.job)+allowArguments(a.allow))
+		return fmt.Sprintf("gridctl run --unit %d %s", unit, o.source.arguments())
 	}}
-	err = d.run(ctx, source, deliver.Hooks{OnFilled: func() {
+	stage, err := deliverLocal(ctx, con, source, j.manifest, r, deliver.Hooks{OnFilled: func() {
 		if bar != nil {
 			bar.Close()
 		}
 	}})
-	if d.Stage == deliver.Filling && ctx.Err() != nil {
-		return jobs.WithHint(fmt.Errorf("%w; %d of %s done", context.Cause(ctx), done.Load(), count(units, "unit")), "run it again to resume")
+	if stage == deliver.Filling && ctx.Err() != nil {
+		return jobs.WithHint(fmt.Errorf("%w; %d of %s done", context.Cause(ctx), done.Load(), program.Count(units, "unit")), "run it again to resume")
 	}
 	return err
 }
 
 // announce says what is about to run, and where.
-func (a *app) announce(units, todo uint64, o runOptions) {
-	text, place := count(units, "unit"), ", results in "+o.results.Dir
+func announce(con *Console, units, todo uint64, o runOptions) {
+	text, place := program.Count(units, "unit"), ", results in "+o.results.Dir
 	switch {
 	case todo == 0:
-		a.say("the results of all %s are in %s", text, o.results.Dir)
+		con.say("the results of all %s are in %s", text, o.results.Dir)
 		return
 	case todo < units:
 		text = fmt.Sprintf("%d of %s, the others are there,", todo, text)
@@ -300,5 +299,5 @@ func (a *app) announce(units, todo uint64, o runOptions) {
 	if o.results.Temporary {
 		place = ""
 	}
-	a.say("running %s on %s%s", text, count(o.cores, "core"), place)
+	con.say("running %s on %s%s", text, program.Count(o.cores, "core"), place)
 }

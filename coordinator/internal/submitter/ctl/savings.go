@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,17 +9,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/quantity"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newSavingsCommand(a *app) *cobra.Command {
+func newSavingsCommand(con *Console, login *Login) *cobra.Command {
 	var since, until string
 	cmd := &cobra.Command{
 		Use:   "savings",
@@ -43,25 +40,22 @@ func newSavingsCommand(a *app) *cobra.Command {
 			"-o csv has a line a submitter. A name that a spreadsheet would take for a formula has a ' before it.",
 		Example: "  gridctl savings\n  gridctl savings --since 2026-10-01 --until 2026-11-01 -o csv >october.csv",
 		Args:    nothing,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.savings(cmd.Context(), since, until, time.Now()) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			from, to, err := span(since, until, time.Now())
+			if err != nil {
+				return err
+			}
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return showSavings(cmd.Context(), con, g, from, to) })
+		},
 	}
-	a.outputFlag(cmd, formatCSV)
+	outputFlag(cmd, &con.format, formatCSV)
 	cmd.Flags().StringVar(&since, "since", "30d", "`TIME` ago, such as 30d or 12h, or a day such as 2026-11-01")
 	cmd.Flags().StringVar(&until, "until", "", "`TIME` at which the period ends, written like --since (default: now)")
 	return cmd
 }
 
-func (a *app) savings(ctx context.Context, since, until string, now time.Time) (err error) {
-	from, to, err := span(since, until, now)
-	if err != nil {
-		return err
-	}
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
-	reply, err := listAccounts(ctx, g, from, to)
+func showSavings(ctx context.Context, con *Console, g *gridclient.Client, from, to time.Time) error {
+	reply, err := g.Accounts(ctx, from, to)
 	if err != nil {
 		return err
 	}
@@ -70,19 +64,9 @@ func (a *app) savings(ctx context.Context, since, until string, now time.Time) (
 		return err
 	}
 	if len(v.Submitters) == 0 {
-		a.say("no CPU time is accounted for from %s to %s", wording.Minute(from), wording.Minute(to))
+		con.say("no CPU time is accounted for from %s to %s", wording.Minute(from), wording.Minute(to))
 	}
-	return a.show(v.data())
-}
-
-// listAccounts asks the coordinator.
-func listAccounts(ctx context.Context, g *gridclient.Client, since, until time.Time) (reply *gridv1.AccountsReply, err error) {
-	err = g.CallCoordinator(ctx, "the account book", func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		req := &gridv1.AccountsRequest{SinceMs: since.UnixMilli(), UntilMs: until.UnixMilli()}
-		reply, err = gridv1.NewAccountsClient(conn).List(ctx, req)
-		return err
-	})
-	return reply, err
+	return con.show(v.data())
 }
 
 // span returns what --since and --until mean.

@@ -44,7 +44,7 @@ func show(t *testing.T, format string, r *gridv1.AccountsReply) string {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := (&app{stdout: &out, format: format}).show(v.data()); err != nil {
+	if err := (&Console{stdout: &out, format: format}).show(v.data()); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()

@@ -30,24 +30,18 @@ type savingsView struct {
 
 // savingsOf is what the work of a submitter came to.
 type savingsOf struct {
-	Name       string          `json:"name"`
-	Useful     float64         `json:"useful_cpu_hours"`
-	Repeated   float64         `json:"repeated_cpu_hours"`
-	Failed     float64         `json:"failed_cpu_hours"`
-	Lost       float64         `json:"lost_cpu_hours"`
-	Overhead   float64         `json:"overhead_cpu_hours"`
-	Goodput    *float64        `json:"goodput"`        // useful of all; null: there was nothing
-	Awake      float64         `json:"awake_pc_hours"` // wall time for which PCs were kept awake
-	EnergyKWh  float64         `json:"energy_kwh"`
-	EnergyCost float64         `json:"energy_cost"`
-	CO2Kg      float64         `json:"co2_kg"`
-	Elsewhere  []elsewhereView `json:"elsewhere"` // by the prices of the settings
-}
-
-type elsewhereView struct {
-	Name  string  `json:"name"`
-	Cost  float64 `json:"cost"`
-	Saved float64 `json:"saved"` // the cost less that of the energy here
+	Name       string             `json:"name"`
+	Useful     float64            `json:"useful_cpu_hours"`
+	Repeated   float64            `json:"repeated_cpu_hours"`
+	Failed     float64            `json:"failed_cpu_hours"`
+	Lost       float64            `json:"lost_cpu_hours"`
+	Overhead   float64            `json:"overhead_cpu_hours"`
+	Goodput    *float64           `json:"goodput"`        // useful of all; null: there was nothing
+	Awake      float64            `json:"awake_pc_hours"` // wall time for which PCs were kept awake
+	EnergyKWh  float64            `json:"energy_kwh"`
+	EnergyCost float64            `json:"energy_cost"`
+	CO2Kg      float64            `json:"co2_kg"`
+	Elsewhere  []costs.Comparison `json:"elsewhere"` // by the prices of the settings
 }
 
 type offeredView struct {
@@ -134,15 +128,11 @@ func newSavingsView(reply *gridv1.AccountsReply, since, until time.Time) (*savin
 func newSavingsOf(name string, spent ledger.Spend, s costs.Settings) savingsOf {
 	bill := s.Bill(spent)
 	of := func(u ledger.Use) float64 { return costs.Hours(spent.CPU[u]) }
-	out := savingsOf{
+	return savingsOf{
 		Name: name, Useful: of(ledger.UsefulCPU), Repeated: of(ledger.RepeatedCPU), Failed: of(ledger.FailedCPU), Lost: of(ledger.LostCPU),
 		Overhead: of(ledger.OverheadCPU), Goodput: share(spent.CPU[ledger.UsefulCPU], spent.Total()),
-		Awake: costs.Hours(spent.Awake), EnergyKWh: bill.KWh, EnergyCost: bill.Cost, CO2Kg: bill.CO2, Elsewhere: []elsewhereView{},
+		Awake: costs.Hours(spent.Awake), EnergyKWh: bill.KWh, EnergyCost: bill.Cost, CO2Kg: bill.CO2, Elsewhere: s.Compare(bill),
 	}
-	for i, p := range s.Prices {
-		out.Elsewhere = append(out.Elsewhere, elsewhereView{p.Name, bill.Elsewhere[i], bill.Saved(i)})
-	}
-	return out
 }
 
 func newSettingsView(s costs.Settings, p *gridv1.CostSettings) settingsView {

@@ -8,7 +8,7 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-func newSchemaCommand(a *app) *cobra.Command {
+func newSchemaCommand(con *Console) *cobra.Command {
 	return &cobra.Command{
 		Use:     "schema",
 		Short:   "Print the JSON Schema of job.yaml",
@@ -16,7 +16,7 @@ func newSchemaCommand(a *app) *cobra.Command {
 		Example: "  gridctl schema > job.schema.json",
 		Args:    nothing,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := io.WriteString(a.stdout, manifest.Schema())
+			_, err := io.WriteString(con.stdout, manifest.Schema())
 			return err
 		},
 	}

@@ -1,75 +1,25 @@
 package ctl
 
 import (
-	"cmp"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
-// folderSettings are the parts of a command line that affect the other files of the job's folder.
-type folderSettings struct {
-	send    *bool // nil without --send-folder
-	results resultsOptions
-	joblog  string
-}
-
-// sendFolderFlag lets the submitter answer the question about the folder's other files in advance.
-func (a *app) sendFolderFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false prevents that",
-		func(text string) error {
-			send, err := strconv.ParseBool(text)
-			if a.folder.send = &send; err != nil {
-				return jobs.Errorf(jobs.Invalid, "expected true or false")
-			}
-			return nil
-		})
-}
-
-// folderOptions returns the options for a job's draft. The keyboard is optional.
-func (a *app) folderOptions(k *keyboard.Keyboard, jobIsOnStdin bool) draft.FolderOptions {
-	s := &a.folder
-	o := draft.FolderOptions{Send: s.send, Answers: a.folderAnswers(), TableSource: s.results.From}
-	if k != nil {
-		o.Terminal = offer.NewTerminal(k, a.stderr)
-	}
-	o.OwnFiles = func(m *manifest.Manifest) []fs.FileInfo {
-		own := draft.Existing(s.results.Table, s.joblog, cmp.Or(s.results.Dir, defaultDir(m)))
-		streams := []io.Writer{a.stdout, a.stderr}
-		if in, isFile := a.stdin.(*os.File); isFile && jobIsOnStdin {
-			streams = append(streams, in)
-		}
-		for _, stream := range streams {
-			if info := regularFileOf(stream); info != nil {
-				own = append(own, info)
-			}
-		}
-		return own
-	}
-	return o
-}
-
 // folderAnswers returns those of the current login. A command that needs the login reports any fault in it.
-func (a *app) folderAnswers() offer.Answers {
-	login, err := a.loginFolder()
+func (login *Login) folderAnswers() offer.Answers {
+	dir, err := login.loginFolder()
 	if err != nil {
 		return offer.Answers{}
 	}
-	return offer.AnswersOf(login)
+	return offer.AnswersOf(dir)
 }
 
-func newForgetAnswersCommand(a *app) *cobra.Command {
+func newForgetAnswersCommand(con *Console, login *Login) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "forget-answers [FOLDER]",
@@ -85,32 +35,32 @@ func newForgetAnswersCommand(a *app) *cobra.Command {
 			if len(args) > 1 || len(args) > 0 && all {
 				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl forget-answers takes one folder, or --all"), "gridctl forget-answers --help has examples")
 			}
-			return a.forgetAnswers(append(args, ".")[0], all)
+			return forgetAnswers(con, login, append(args, ".")[0], all)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "forget the answers for all folders")
 	return cmd
 }
 
-func (a *app) forgetAnswers(folder string, all bool) error {
-	login, err := a.loginFolder()
+func forgetAnswers(con *Console, login *Login, folder string, all bool) error {
+	dir, err := login.loginFolder()
 	if err != nil {
 		return err
 	}
 	found, subject := true, "all folders"
 	if all {
-		err = offer.ForgetAll(login)
+		err = offer.ForgetAll(dir)
 	} else {
 		subject = results.Resolved(folder)
-		found, err = offer.Forget(login, folder)
+		found, err = offer.Forget(dir, folder)
 	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("forget the answers for %s: %w", subject, err)
 	case found:
-		a.say("forgot your answers for %s", subject)
+		con.say("forgot your answers for %s", subject)
 	default:
-		a.say("this login has no answers for %s", subject)
+		con.say("this login has no answers for %s", subject)
 	}
 	return nil
 }

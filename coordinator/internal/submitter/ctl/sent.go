@@ -2,7 +2,9 @@ package ctl
 
 import (
 	"fmt"
+	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/sent"
 )
 
@@ -21,4 +23,18 @@ func sentRows(j sent.Job, limit int) (rows [][]string) {
 		rows = append(rows, []string{"sent", folder + "/ (only its name)"})
 	}
 	return rows
+}
+
+// listFiles prints, as messages, all files that a job's units would get or lack.
+func listFiles(con *Console, loaded *loadedJob) {
+	contents := loaded.Contents(nil)
+	loaded.Warn(contents, con.notify)
+	con.say("would send %s", sent.Describe(contents).Phrase)
+	rows := sentRows(contents, len(contents.Files))
+	if missing := loaded.notSent(); len(missing) > draft.MaxNoted {
+		rows = append(rows, missingRows(missing)...)
+	}
+	for _, row := range rows {
+		con.say("%s", strings.Join(row, ": "))
+	}
 }

@@ -12,7 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/serve"
 )
 
-func newServeCommand(a *app) *cobra.Command {
+func newServeCommand(con *Console, login *Login) *cobra.Command {
 	var onThisMachine bool
 	var askAbout string
 	cmd := &cobra.Command{
@@ -25,14 +25,14 @@ func newServeCommand(a *app) *cobra.Command {
 		Args:    nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if askAbout != "" {
-				return a.askForClient(cmd.Context(), askAbout)
+				return askForClient(cmd.Context(), con, login, askAbout)
 			}
-			open := a.gridBackend
+			open := func(ctx context.Context) (serve.Backend, error) { return gridBackend(ctx, login) }
 			if onThisMachine {
 				open = localBackend
 			}
 			return serve.Run(cmd.Context(), serve.Options{
-				In: a.stdin, Out: a.stdout, Version: program.VersionOf("gridctl").Version, Open: open, Warn: a.report, Answers: a.folderAnswers(),
+				In: con.stdin, Out: con.stdout, Version: program.VersionOf("gridctl").Version, Open: open, Warn: con.report, Answers: login.folderAnswers(),
 			})
 		},
 	}
@@ -41,17 +41,17 @@ func newServeCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) askForClient(ctx context.Context, path string) error {
-	k := a.openKeyboard()
+func askForClient(ctx context.Context, con *Console, login *Login, path string) error {
+	k := con.openKeyboard()
 	if k == nil {
 		return nil
 	}
 	defer k.Close()
-	return serve.Ask(ctx, path, offer.Options{Answers: a.folderAnswers(), Terminal: offer.NewTerminal(k, a.stderr), Notify: a.notify})
+	return serve.Ask(ctx, path, offer.Options{Answers: login.folderAnswers(), Terminal: offer.NewTerminal(k, con.stderr), Notify: con.notify})
 }
 
-func (a *app) gridBackend(ctx context.Context) (serve.Backend, error) {
-	g, err := a.openGrid(ctx)
+func gridBackend(ctx context.Context, login *Login) (serve.Backend, error) {
+	g, err := login.openGrid(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -28,9 +28,9 @@ func settings() [][2]string {
 }
 
 // settle sets the verb's flags that were not given from their variables, and checks those of all verbs.
-func (a *app) settle(cmd *cobra.Command, _ []string) error {
-	a.loginFlags = givenLoginFlags(cmd)
-	said := map[string]string{outputFlagName: "-o " + clip(a.format)}
+func settle(con *Console, login *Login, cmd *cobra.Command) error {
+	login.loginFlags = givenLoginFlags(cmd)
+	said := map[string]string{outputFlagName: "-o " + clip(con.format)}
 	for _, s := range settings() {
 		flag, value := cmd.Flag(s[0]), os.Getenv(s[1])
 		if flag == nil || flag.Changed || value == "" {
@@ -41,12 +41,12 @@ func (a *app) settle(cmd *cobra.Command, _ []string) error {
 			return jobs.Errorf(jobs.Invalid, "%s: %w", said[s[0]], err)
 		}
 	}
-	if a.context != "" {
-		if err := checkContextName(a.context); err != nil {
+	if login.context != "" {
+		if err := checkContextName(login.context); err != nil {
 			return err
 		}
 	}
-	return checkFormat(cmd, said[outputFlagName], a.format)
+	return checkFormat(cmd, said[outputFlagName], con.format)
 }
 
 // givenLoginFlags returns the flags that a suggested command must repeat to use the same login, quoted for the shell.

@@ -9,9 +9,9 @@ import (
 )
 
 // countOnGrid returns a draft.Options.CountPrograms, which connects only if it is called.
-func (a *app) countOnGrid(ctx context.Context) func(string, []string) (map[string]tools.Count, error) {
+func countOnGrid(ctx context.Context, login *Login) func(string, []string) (map[string]tools.Count, error) {
 	return func(group string, programs []string) (counts map[string]tools.Count, err error) {
-		err = a.withGrid(ctx, func(g *gridclient.Client) (err error) {
+		err = login.withGrid(ctx, func(g *gridclient.Client) (err error) {
 			counts, err = g.CountPrograms(ctx, group, programs)
 			return err
 		})
@@ -28,12 +28,4 @@ func countHere(_ string, programs []string) (map[string]tools.Count, error) {
 		}
 	}
 	return counts, nil
-}
-
-// softwareRemedy is draft.Draft.SoftwareRemedy for a job that may be nil.
-func softwareRemedy(ctx context.Context, job *loadedJob, rPackages []string) string {
-	if job == nil {
-		return ""
-	}
-	return job.SoftwareRemedy(ctx, rPackages)
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/wording"
 )
 
-func newStatusCommand(a *app) *cobra.Command {
+func newStatusCommand(con *Console, login *Login) *cobra.Command {
 	var units bool
 	cmd := &cobra.Command{
 		Use:   "status [JOB]",
@@ -25,55 +26,55 @@ func newStatusCommand(a *app) *cobra.Command {
 		Args:    atMostOneJob,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if units {
-				return a.statusOfUnits(cmd.Context(), args)
+				return statusOfUnits(cmd.Context(), con, login, args)
 			}
-			return a.status(cmd.Context(), args)
+			return runStatus(cmd.Context(), con, login, args)
 		},
 	}
 	cmd.Flags().BoolVar(&units, "units", false, "list the job's unfinished units")
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
-func (a *app) status(ctx context.Context, args []string) error {
+func runStatus(ctx context.Context, con *Console, login *Login, args []string) error {
 	ctx = gridclient.WithoutWaking(ctx)
-	return a.withMonitor(ctx, args, func(g *gridclient.Client, monitor *job.Monitor) error {
+	return withMonitor(ctx, con, login, args, func(g *gridclient.Client, monitor *job.Monitor) error {
 		list := monitor.Jobs()
 		all := job.Statuses(ctx, list)
 		if job.Explain(ctx, all); ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if len(list) == 0 {
-			a.noJobs(g)
+			noJobs(con, g)
 		}
 		for _, s := range all {
-			a.notify(waitReason(s.Status))
+			con.notify(waitReason(s.Status))
 		}
-		if err := a.noteInterrupted(list); err != nil {
+		if err := noteInterrupted(con, login, list); err != nil {
 			return err
 		}
 		if len(args) == 1 {
-			return a.showOneStatus(ctx, all[0])
+			return showOneStatus(ctx, con, all[0])
 		}
 		for _, s := range all {
 			if !s.Of.IsRetry() && !s.Over() { // An original's notices cover its retries.
-				a.noteTiming(s, nil)
+				noteTiming(con, s, nil)
 			}
 		}
-		return a.show(a.statusData(statusViews(ctx, all)))
+		return con.show(statusData(con, statusViews(ctx, all)))
 	})
 }
 
-func (a *app) showOneStatus(ctx context.Context, s job.Status) error {
-	a.note(s)
-	a.noteTiming(s, unitValues(ctx, s.Of))
+func showOneStatus(ctx context.Context, con *Console, s job.Status) error {
+	noteStatus(con, s)
+	noteTiming(con, s, unitValues(ctx, s.Of))
 	if s.Accepted > 0 {
-		a.showSampledWarnings(ctx, s.Of)
+		showSampledWarnings(ctx, con, s.Of)
 	}
 	views := statusViews(ctx, []job.Status{s})
-	d := a.statusData(views)
+	d := statusData(con, views)
 	d.value = views[0]
-	if err := a.show(d); err != nil || a.format != formatWide || s.Lent == 0 {
+	if err := con.show(d); err != nil || con.format != formatWide || s.Lent == 0 {
 		return err
 	}
 	run := s.Active()
@@ -81,31 +82,31 @@ func (a *app) showOneStatus(ctx context.Context, s job.Status) error {
 	for _, u := range leased {
 		u.Unit = s.Of.NumberOf(run, min(u.GetUnit(), run.Manifest.Units-1))
 	}
-	if _, err := fmt.Fprintln(a.stdout); err != nil {
+	if _, err := fmt.Fprintln(con.stdout); err != nil {
 		return err
 	}
-	return showTable(a.stdout, lentRows(leased, run.Manifest.CheckpointEvery() > 0), 0)
+	return showTable(con.stdout, lentRows(leased, run.Manifest.CheckpointEvery() > 0), 0)
 }
 
 // noJobs says that a person has no live jobs, as far as anybody knows who is here: a coordinator that lost its disk learns of
 // them from the agents.
-func (a *app) noJobs(g *gridclient.Client) {
+func noJobs(con *Console, g *gridclient.Client) {
 	if !gridclient.HasStewards(g.Members()) {
-		a.say("the coordinator knows of no live jobs of yours, and no agent is online to ask")
+		con.say("the coordinator knows of no live jobs of yours, and no agent is online to ask")
 		return
 	}
-	a.say("you have no live jobs")
-	a.hint("gridctl submit job.yaml")
+	con.say("you have no live jobs")
+	con.hint("gridctl submit job.yaml")
 }
 
 // statusData is a table of jobs. The command comes last in both widths, because it has spaces.
-func (a *app) statusData(views []statusView) data {
+func statusData(con *Console, views []statusView) data {
 	header := []string{
 		"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "CPU", "KEPT UNTIL",
 		"OPEN", "RUNNING", "CONFLICT", "DIFFERS", "STEWARDS", "CREATED", "SUBMITTER",
 	}
 	columns, width := 8, shortCommandWidth
-	if a.format == formatWide {
+	if con.format == formatWide {
 		columns, width = len(header), longCommandWidth
 	}
 	d := data{value: views, rows: [][]string{append(header[:columns], "COMMAND")}}
@@ -153,34 +154,34 @@ func doneText(s gridclient.Status) string {
 	return fmt.Sprintf("%s/%d", done, s.Units)
 }
 
-// note says what a person should know and a table does not show.
-func (a *app) note(s job.Status) {
+// noteStatus says what a person should know and a table does not show.
+func noteStatus(con *Console, s job.Status) {
 	switch s.State {
 	case gridclient.StateUnknown:
-		a.say("no steward of this job answers: its state is unavailable, but not lost")
+		con.say("no steward of this job answers: its state is unavailable, but not lost")
 	case gridclient.StateSealed:
-		a.say("its results were fetched and the job sealed: the agents delete its files an hour later")
+		con.say("its results were fetched and the job sealed: the agents delete its files an hour later")
 	case gridclient.StateCancelled:
-		a.say("it was cancelled: nothing of it runs any more, and the agents delete its files an hour later")
+		con.say("it was cancelled: nothing of it runs any more, and the agents delete its files an hour later")
 	case gridclient.StateExpired:
-		a.say("it expired: the agents delete its files")
+		con.say("it expired: the agents delete its files")
 	}
 	if total := s.Document().Total; total.Partial {
-		a.say("the job reuses results that are on the PC that submitted it, so these counts have only the units that changed")
+		con.say("the job reuses results that are on the PC that submitted it, so these counts have only the units that changed")
 	} else if total.Reused > 0 {
-		a.say("the accepted units include %s", count(total.Reused, "reused result"))
+		con.say("the accepted units include %s", program.Count(total.Reused, "reused result"))
 	}
 	if len(s.Runs.Runs) > 1 {
-		a.say("failed units were retried, and these counts include the retries")
+		con.say("failed units were retried, and these counts include the retries")
 	}
 	if s.Keepers == 1 {
-		a.say("results on one machine only")
+		con.say("results on one machine only")
 	}
 	if s.Differs > 0 {
-		a.say("%s gave different outcomes when run twice: one outcome of each is kept", count(s.Differs, "unit"))
+		con.say("%s gave different outcomes when run twice: one outcome of each is kept", program.Count(s.Differs, "unit"))
 	}
 	if s.Failed > 0 {
-		a.say("%s failed", count(s.Failed, "unit"))
-		a.hint(fmt.Sprintf("gridctl logs %s --failed", s.Job.Short()))
+		con.say("%s failed", program.Count(s.Failed, "unit"))
+		con.hint(fmt.Sprintf("gridctl logs %s --failed", s.Job.Short()))
 	}
 }

@@ -58,11 +58,11 @@ func shortCommand(command string, width int) string {
 }
 
 // noteInterrupted points out the jobs whose commands can be resumed.
-func (a *app) noteInterrupted(list []*job.Job) error {
-	_, listing, err := a.listPending()
+func noteInterrupted(con *Console, login *Login, list []*job.Job) error {
+	_, listing, err := login.listPending()
 	for _, r := range listing.Interrupted {
 		if !r.Ended && slices.ContainsFunc(list, func(j *job.Job) bool { return j.ID() == r.Job }) {
-			a.say("the command of job %s has not delivered its results; to finish it: %s", r.Job.Short(), a.resumeCommand(r.Job))
+			con.say("the command of job %s has not delivered its results; to finish it: %s", r.Job.Short(), login.resumeCommand(r.Job))
 		}
 	}
 	return err

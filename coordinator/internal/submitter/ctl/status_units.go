@@ -27,16 +27,16 @@ type unfinishedView struct {
 	Values map[string]string `json:"values,omitempty"`
 }
 
-func (a *app) statusOfUnits(ctx context.Context, names []string) error {
+func statusOfUnits(ctx context.Context, con *Console, login *Login, names []string) error {
 	if len(names) == 0 {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--units needs a job"), "gridctl status JOB --units")
 	}
 	most := steward.MaxUnfinishedUnits
-	if a.format == formatTable && isTerminal(a.stdout) {
+	if con.format == formatTable && isTerminal(con.stdout) {
 		most = screenUnits
 	}
 	ctx = gridclient.WithoutWaking(ctx)
-	return a.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
+	return login.withJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
 		j := list[0]
 		unfinished, err := j.Unfinished(ctx, most)
 		if err != nil {
@@ -45,33 +45,33 @@ func (a *app) statusOfUnits(ctx context.Context, names []string) error {
 		var parameters results.Parameters = results.NoParameters{}
 		if len(unfinished.Units) > 0 {
 			if parameters, err = fetchParameters(ctx, j); err != nil {
-				a.say("the units' values are not shown: %s", clean(err.Error()))
+				con.say("the units' values are not shown: %s", err.Error())
 			}
 		}
-		if unfinished.Total > 0 || a.isDocument() {
-			if err := a.show(unitsData(j.ID(), unfinished, parameters)); err != nil {
+		if unfinished.Total > 0 || con.isDocument() {
+			if err := con.show(unitsData(j.ID(), unfinished, parameters)); err != nil {
 				return err
 			}
 		}
-		a.noteUnlisted(j, unfinished, most)
+		noteUnlisted(con, j, unfinished, most)
 		return nil
 	})
 }
 
-func (a *app) noteUnlisted(j *job.Job, unfinished job.Unfinished, most int) {
+func noteUnlisted(con *Console, j *job.Job, unfinished job.Unfinished, most int) {
 	switch {
 	case unfinished.Total == 0:
-		a.say("job %s has no unfinished units", j.Selected().ID.Short())
+		con.say("job %s has no unfinished units", j.Selected().ID.Short())
 		return
 	case unfinished.Untimed:
-		a.say("%s", job.UntimedText)
+		con.say("%s", job.UntimedText)
 	case unfinished.Unlisted() > 0 && most == screenUnits:
-		a.say("and %d more: add -o wide for a longer list", unfinished.Unlisted())
+		con.say("and %d more: add -o wide for a longer list", unfinished.Unlisted())
 	case unfinished.Unlisted() > 0:
-		a.say("and %d more", unfinished.Unlisted())
+		con.say("and %d more", unfinished.Unlisted())
 	}
 	if j.Partial() {
-		a.warn(partialNumbersText)
+		con.warn(partialNumbersText)
 	}
 }
 

@@ -10,10 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/wording"
@@ -23,15 +25,23 @@ import (
 )
 
 type submitOptions struct {
-	job     string // path of job.yaml, or stdinPath
-	dryRun  bool
+	source  jobSource
 	fresh   bool // reuse no result
 	results resultsOptions
 }
 
-func newSubmitCommand(a *app) *cobra.Command {
+// submission is one command that submits a job.
+type submission struct {
+	con   *Console
+	login *Login
+	submitOptions
+	invocation invocation
+	claim      *pending.Claim // set once the command can be resumed
+}
+
+func newSubmitCommand(con *Console, login *Login, commandLine []string) *cobra.Command {
 	var o submitOptions
-	var seal bool
+	var seal, isDryRun bool
 	cmd := &cobra.Command{
 		Use:   "submit job.yaml",
 		Short: "Submit a job to the grid",
@@ -48,27 +58,25 @@ func newSubmitCommand(a *app) *cobra.Command {
 			if err := o.results.checkWaitFlags(cmd); err != nil {
 				return err
 			}
-			if a.folder.results = o.results; o.dryRun {
-				return a.dryRun(cmd.Context(), o)
+			if o.source.results, o.results.allow = o.results.Options, o.source.allow; isDryRun {
+				return dryRun(cmd.Context(), con, login, o.source, o.fresh)
 			}
-			if o.results.Wait && o.job != stdinPath { // The same line may bring any job on standard input.
-				if resumed, err := a.offerResume(cmd.Context(), o.results.timeout); resumed || err != nil {
+			invocation := newInvocation(commandLine, "")
+			if o.results.Wait && o.source.Path != draft.Stdin { // The same line may bring any job on standard input.
+				if resumed, err := offerResume(cmd.Context(), con, login, invocation, o.results.timeout); resumed || err != nil {
 					return err
 				}
 			}
-			return a.endWait(a.submit(cmd.Context(), o))
+			return runSubmit(cmd.Context(), con, login, invocation, o)
 		},
 	}
-	fileFlag(cmd, &o.job)
-	a.allowFlag(cmd)
-	a.envFlag(cmd)
-	a.sendFolderFlag(cmd)
+	o.source.fileFlags(cmd)
 	cmd.Flags().BoolVar(&o.results.Wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")
+	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")
 	freshFlag(cmd, &o.fresh)
 	o.results.flags(cmd)
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -89,19 +97,19 @@ type blobView struct {
 }
 
 // dryRun shows what submit would submit.
-func (a *app) dryRun(ctx context.Context, o submitOptions) error {
-	loaded, err := a.checkJob(ctx, o.job)
+func dryRun(ctx context.Context, con *Console, login *Login, source jobSource, fresh bool) error {
+	loaded, err := checkJob(ctx, con, login, source)
 	if err != nil {
 		return err
 	}
 	if err := loaded.build.Manifest.Supported(); err != nil {
 		return err
 	}
-	if err := a.narrowToChanged(ctx, loaded, o.fresh); err != nil {
+	if err := narrowToChanged(ctx, con, loaded, fresh); err != nil {
 		return err
 	}
 	build, m := loaded.build, loaded.build.Manifest
-	v := dryRunView{jobView: a.newJobView(loaded), Bundles: m.Bundles(), Shards: m.Shards(), Expires: m.Expires}
+	v := dryRunView{jobView: newJobView(con, loaded), Bundles: m.Bundles(), Shards: m.Shards(), Expires: m.Expires}
 	for _, f := range build.Files {
 		v.Blobs = append(v.Blobs, blobView{File: f.Path, Bytes: f.Blob.Size, Digest: f.Blob.Digest.String()})
 		v.UploadBytes += f.Blob.Size
@@ -110,14 +118,14 @@ func (a *app) dryRun(ctx context.Context, o submitOptions) error {
 	if loaded.Spec.KeepIsDefault { // A dry run does not contact the coordinator.
 		until += " if the grid allows"
 	}
-	a.say("nothing was submitted; it would be %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), until)
-	return a.show(data{value: v, rows: v.rows(a.format == formatWide), names: []string{m.Name}})
+	con.say("nothing was submitted; it would be %s: %s, results kept until %s", m.Name, program.Count(m.Units, "unit"), until)
+	return con.show(data{value: v, rows: v.rows(con.format == formatWide), names: []string{m.Name}})
 }
 
 func (v *dryRunView) rows(wide bool) [][]string {
 	rows := append(v.jobView.rows(wide),
-		[]string{"bundles", fmt.Sprintf("%d in %s", v.Bundles, count(int(v.Shards), "shard"))},
-		[]string{"upload", fmt.Sprintf("%s, %s at most", count(len(v.Blobs), "blob"), bytesText(v.UploadBytes))},
+		[]string{"bundles", fmt.Sprintf("%d in %s", v.Bundles, program.Count(int(v.Shards), "shard"))},
+		[]string{"upload", fmt.Sprintf("%s, %s at most", program.Count(len(v.Blobs), "blob"), bytesText(v.UploadBytes))},
 		[]string{"kept until", wording.Minute(v.Expires)},
 	)
 	if wide {
@@ -128,43 +136,50 @@ func (v *dryRunView) rows(wide bool) [][]string {
 	return rows
 }
 
-func (a *app) submit(ctx context.Context, o submitOptions) error {
+// runSubmit submits a job, and delivers its results if the options ask for that.
+func runSubmit(ctx context.Context, con *Console, login *Login, invocation invocation, o submitOptions) error {
 	if err := o.results.check(); err != nil {
 		return err
 	}
-	return within(ctx, o.results.timeout, func(ctx context.Context) error {
-		loaded, err := a.prepare(ctx, o.job, draft.Submit)
-		if err != nil {
-			return err
-		}
-		if o.results.Dir = cmp.Or(o.results.Dir, defaultDir(&loaded.Spec.Job)); o.results.Wait { // Better now than when all of it was computed.
-			if err := deliver.CheckDestination(o.results.Options, results.UserWritten(), true); err != nil {
-				return err
-			}
-		}
-		return a.withGrid(ctx, func(g *gridclient.Client) error { return a.submitLoaded(ctx, g, loaded, o) })
-	})
+	s := &submission{con: con, login: login, submitOptions: o, invocation: invocation}
+	err := within(ctx, o.results.timeout, s.run)
+	return endDelivery(con, login, s.claim, &o.results, err)
 }
 
-func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *loadedJob, o submitOptions) error {
-	spec := loaded.Spec
-	submitted, err := job.Submit(ctx, g, loaded.Draft, job.SubmitOptions{
-		Notify: a.notify, Read: a.readingProgress(ctx, spec),
+func (s *submission) run(ctx context.Context) error {
+	loaded, err := prepare(ctx, s.con, s.login, s.source, draft.Submit)
+	if err != nil {
+		return err
+	}
+	if s.results.Dir = cmp.Or(s.results.Dir, deliver.DefaultDir(&loaded.Spec.Job)); s.results.Wait { // Better now than when all of it was computed.
+		if err := deliver.CheckDestination(s.results.Options, results.UserWritten(), true); err != nil {
+			return err
+		}
+	}
+	return s.login.withGrid(ctx, func(g *gridclient.Client) error { return s.submitDraft(ctx, g, loaded.Draft) })
+}
+
+func (s *submission) submitDraft(ctx context.Context, g *gridclient.Client, d *draft.Draft) error {
+	spec := d.Spec
+	submitted, err := job.Submit(ctx, g, d, job.SubmitOptions{
+		Notify: s.con.notify, Read: readingProgress(ctx, s.con, spec),
 		Select: func(build *manifest.Build) (*job.Selection, error) {
-			return a.selectUnits(ctx, g, loaded.Draft, build, job.SelectOptions{Fresh: o.fresh})
+			return selectUnits(ctx, s.con, g, d, build, job.SelectOptions{Fresh: s.fresh})
 		},
-		Ask:      func(question string, unasked bool) (bool, error) { return a.askDespitePipe(ctx, question, unasked) },
-		Announce: func(upload sent.Description) { a.say("sending %s", upload.Phrase) },
+		Ask:      func(question string, unasked bool) (bool, error) { return s.con.askDespitePipe(ctx, question, unasked) },
+		Announce: func(upload sent.Description) { s.con.say("sending %s", upload.Phrase) },
 		Upload: func(id jobs.JobID, m *manifest.Manifest, upload func() error) error {
-			if advice := loaded.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
-				a.say("%s: %s", spec.Program, advice)
+			if advice := d.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
+				s.con.say("%s: %s", spec.Program, advice)
 			}
-			if o.results.Collect != "" {
-				a.noteUnreportedEffects(m, g.Members())
+			if s.results.Collect != "" {
+				noteUnreportedEffects(s.con, m, g.Members())
 			}
-			a.recordSubmission(id, m, o.results, loaded)
-			defer a.showBytes("uploading", g.Uploads.Bytes)()
-			return a.explainUpload(upload())
+			if s.results.Wait { // The record comes first, because the process may be killed at any moment of the upload.
+				s.claim = beginWait(s.con, s.login, s.invocation, id, m, &s.results, spec.Dir)
+			}
+			defer s.con.showBytes("uploading", g.Uploads.Bytes)()
+			return s.explainUpload(upload())
 		},
 	})
 	if err != nil {
@@ -172,82 +187,69 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 	}
 	j := submitted.Job
 	if j == nil {
-		return a.deliverReused(ctx, submitted, o.results, loaded)
+		return s.deliverReused(ctx, submitted, d)
 	}
 	m := j.Manifest()
 	name := m.Name
-	if o.results.Temporary { // Other commands print the ID on standard output.
+	if s.results.Temporary { // Other commands print the ID on standard output.
 		name = "job " + j.ID().Short()
 	}
 	until := untilText(m.Expires)
-	if o.results.Wait && o.results.Seal.IsIntended() {
+	if s.results.Wait && s.results.Seal.IsIntended() {
 		until = "delivered, or " + until
 	}
-	a.say("submitted %s: %s, results kept until %s", name, count(m.Units, "unit"), until)
+	s.con.say("submitted %s: %s, results kept until %s", name, program.Count(m.Units, "unit"), until)
 	switch why := submitted.Reply.GetWhy(); {
 	case submitted.Reply.GetSeeded() > 0:
 	case why != "":
-		a.say("the job is not fully delivered to the agents yet, as when a PC has just gone to sleep, and the coordinator keeps trying: %s", why)
+		s.con.say("the job is not fully delivered to the agents yet, as when a PC has just gone to sleep, and the coordinator keeps trying: %s", why)
 	default:
-		a.noteNoAgent(ctx, j)
+		noteNoAgent(ctx, s.con, j)
 	}
-	if m.VerifyPercent > 0 && !o.results.Wait {
-		a.say("verify takes effect when you get the results with: gridctl results %s --wait", j.ID().Short())
+	if m.VerifyPercent > 0 && !s.results.Wait {
+		s.con.say("verify takes effect when you get the results with: gridctl results %s --wait", j.ID().Short())
 	}
-	return a.deliverSubmitted(ctx, j, o.results, loaded)
-}
-
-// recordSubmission saves the state that a later command needs for a job. It comes before the upload, because the process may be
-// killed at any moment after that.
-func (a *app) recordSubmission(id jobs.JobID, m *manifest.Manifest, o resultsOptions, loaded *loadedJob) {
-	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.Review); err != nil {
-		a.say("%v", err)
-	}
-	if !o.Wait {
-		return
-	}
-	if err := a.beginWait(id, m, o.Options, loaded.Spec.Dir); err != nil {
-		a.warn("leave this command running, because gridctl resume could not finish it: " + err.Error())
-	}
+	return deliverSubmitted(ctx, s.con, s.login, j, request{options: s.results, draft: d, claim: s.claim})
 }
 
 // explainUpload keeps a command resumable after a failed upload only if its job may run.
-func (a *app) explainUpload(err error) error {
-	if err == nil || a.claim == nil {
+func (s *submission) explainUpload(err error) error {
+	if err == nil || s.claim == nil {
 		return err
 	}
 	if _, mayRun := errors.AsType[*gridclient.MayRunError](err); mayRun {
-		return jobs.WithHint(err, "the coordinator may have admitted it anyway; to check that and continue: %s", a.resumeCommand(a.claim.Job))
+		return jobs.WithHint(err, "the coordinator may have admitted it anyway; to check that and continue: %s", s.login.resumeCommand(s.claim.Job))
 	}
-	a.claim.concluded = true
+	s.claim.Concluded = true
 	return err
 }
 
-// deliverSubmitted is the part of submit and parallel that follows the submission. loaded is nil if the command was resumed.
-func (a *app) deliverSubmitted(ctx context.Context, j *job.Job, o resultsOptions, loaded *loadedJob) error {
-	if !o.Temporary {
-		if err := a.show(submittedData(j.ID(), j.Manifest())); err != nil || !o.Wait {
-			return err
-		}
-	}
-	return a.deliverJob(ctx, j, o, loaded)
-}
-
 // deliverReused ends a submission in which no unit has to run.
-func (a *app) deliverReused(ctx context.Context, s *job.Submitted, o resultsOptions, loaded *loadedJob) error {
-	m := s.Build.Manifest
-	a.say("nothing was submitted, because no unit has to run")
-	if a.isDocument() {
-		if err := a.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
+func (s *submission) deliverReused(ctx context.Context, submitted *job.Submitted, d *draft.Draft) error {
+	m := submitted.Build.Manifest
+	s.con.say("nothing was submitted, because no unit has to run")
+	if s.con.isDocument() {
+		if err := s.con.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
 			return err
 		}
 	}
-	if !o.Wait {
-		a.hint("with --wait, submit writes the results into a folder")
+	if !s.results.Wait {
+		s.con.hint("with --wait, submit writes the results into a folder")
 		return nil
 	}
-	d := &delivery{app: a, options: o, manifest: m, loaded: loaded, combiner: deliver.CombineLocal(s.Build, s.Selection.Plan)}
-	return d.run(ctx, deliver.Cached{Build: s.Build, Selection: s.Selection}, deliver.Hooks{})
+	r := request{options: s.results, draft: d, combiner: deliver.CombineLocal(submitted.Build, submitted.Selection.Plan)}
+	_, err := deliverLocal(ctx, s.con, deliver.Cached{Build: submitted.Build, Selection: submitted.Selection}, m, r, deliver.Hooks{})
+	return err
+}
+
+// deliverSubmitted prints the ID of a job that was just submitted, and then is deliverJob if the command waits.
+func deliverSubmitted(ctx context.Context, con *Console, login *Login, j *job.Job, r request) error {
+	if !r.options.Temporary { // Otherwise standard output is for the units' output.
+		if err := con.show(submittedData(j.ID(), j.Manifest())); err != nil || !r.options.Wait {
+			return err
+		}
+	}
+	return deliverJob(ctx, con, login, j, r)
 }
 
 func freshFlag(cmd *cobra.Command, fresh *bool) {
@@ -255,26 +257,26 @@ func freshFlag(cmd *cobra.Command, fresh *bool) {
 }
 
 // selectUnits is job.Select with its messages.
-func (a *app) selectUnits(ctx context.Context, g *gridclient.Client, d *draft.Draft, build *manifest.Build, o job.SelectOptions) (*job.Selection, error) {
-	o.Notify, o.Project = a.notify, job.ProjectOf(d, build)
+func selectUnits(ctx context.Context, con *Console, g *gridclient.Client, d *draft.Draft, build *manifest.Build, o job.SelectOptions) (*job.Selection, error) {
+	o.Notify, o.Project = con.notify, job.ProjectOf(d, build)
 	selection, err := job.Select(ctx, g, build, o)
 	if selection != nil && !o.Fresh {
-		a.say("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
+		con.say("reusing the results of %d of %s", selection.Reused(), program.Count(selection.Units(), "unit"))
 		if selection.Changes != "" {
-			a.say("changed since the last run: %s", clean(selection.Changes))
+			con.say("changed since the last run: %s", selection.Changes)
 		}
 	}
 	return selection, err
 }
 
 // narrowToChanged reduces a job to the units that a submission would run, unless there are none. It changes nothing on disk.
-func (a *app) narrowToChanged(ctx context.Context, loaded *loadedJob, fresh bool) error {
-	selection, err := a.selectUnits(ctx, nil, loaded.Draft, loaded.build, job.SelectOptions{Fresh: fresh, DryRun: true})
+func narrowToChanged(ctx context.Context, con *Console, loaded *loadedJob, fresh bool) error {
+	selection, err := selectUnits(ctx, con, nil, loaded.Draft, loaded.build, job.SelectOptions{Fresh: fresh, DryRun: true})
 	if err != nil || selection == nil {
 		return err
 	}
 	if len(selection.Missing) == 0 {
-		a.say("no unit has to run; this is the job that --fresh would submit")
+		con.say("no unit has to run; this is the job that --fresh would submit")
 		return nil
 	}
 	if loaded.build, err = selection.Subset(loaded.build); err != nil {
@@ -286,13 +288,13 @@ func (a *app) narrowToChanged(ctx context.Context, loaded *loadedJob, fresh bool
 }
 
 // readingProgress returns a function that runs a step which reads the job's files, and shows its progress.
-func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(action string, step func() error) error {
+func readingProgress(ctx context.Context, con *Console, spec *manifest.Spec) func(action string, step func() error) error {
 	var read, expected atomic.Int64
 	spec.Progress = manifest.Progress{OnExpect: func(bytes int64) { expected.Add(bytes) }, OnRead: func(bytes int64) { read.Add(bytes) }}
 	return func(action string, step func() error) error {
 		read.Store(0)
 		expected.Store(0)
-		defer a.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
+		defer con.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
 		return draft.Interruptibly(ctx, step)
 	}
 }
@@ -308,7 +310,7 @@ type submittedView struct {
 func submittedData(id jobs.JobID, m *manifest.Manifest) data {
 	return data{
 		value:  submittedView{ID: id.String(), Name: m.Name, Units: m.Units, Expires: m.Expires},
-		rows:   [][]string{{id.Short(), m.Name, count(m.Units, "unit"), "kept until " + untilText(m.Expires)}},
+		rows:   [][]string{{id.Short(), m.Name, program.Count(m.Units, "unit"), "kept until " + untilText(m.Expires)}},
 		narrow: 1,
 		names:  []string{id.String()},
 	}

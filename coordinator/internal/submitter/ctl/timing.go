@@ -15,9 +15,9 @@ import (
 const valuesTimeout = 10 * time.Second
 
 // noteTiming prints the notices about a job's long and restarted units. values may be nil.
-func (a *app) noteTiming(s job.Status, values func(unit uint64) string) {
+func noteTiming(con *Console, s job.Status, values func(unit uint64) string) {
 	for _, n := range s.TimingNotices(false) {
-		a.notify(timingNotice(s, n, values))
+		con.notify(timingNotice(s, n, values))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -26,7 +27,7 @@ type topOptions struct {
 	interval time.Duration
 }
 
-func newTopCommand(a *app) *cobra.Command {
+func newTopCommand(con *Console, login *Login) *cobra.Command {
 	var o topOptions
 	cmd := &cobra.Command{
 		Use:   "top",
@@ -38,39 +39,36 @@ func newTopCommand(a *app) *cobra.Command {
 			"have finished. It also works while the coordinator is off.",
 		Example: "  gridctl top\n  gridctl top -n 10 --interval 1m >>grid.log",
 		Args:    nothing,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.top(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case o.looks < 0:
+				return jobs.Errorf(jobs.Invalid, "-n %d: expected a number above 0", o.looks)
+			case o.interval < gridclient.PollEvery:
+				return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, gridclient.PollEvery)
+			}
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error { return runTop(cmd.Context(), con, g, o) })
+		},
 	}
 	cmd.Flags().IntVarP(&o.looks, "number", "n", 0, "exit after this many refreshes (default: on a terminal never, else 1)")
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two looks")
 	return cmd
 }
 
-func (a *app) top(ctx context.Context, o topOptions) (err error) {
-	switch {
-	case o.looks < 0:
-		return jobs.Errorf(jobs.Invalid, "-n %d: expected a number above 0", o.looks)
-	case o.interval < gridclient.PollEvery:
-		return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, gridclient.PollEvery)
-	}
-	g, err := a.openGrid(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+func runTop(ctx context.Context, con *Console, g *gridclient.Client, o topOptions) error {
 	monitor, err := job.WatchAll(ctx, g)
 	if err != nil {
 		return err
 	}
 	f := topPoller(g, monitor)
-	if !isTerminal(a.stdout) || !takesEscapes(a.stdout) {
-		return a.printTop(ctx, f, o)
+	if !isTerminal(con.stdout) || !takesEscapes(con.stdout) {
+		return printTop(ctx, con, f, o)
 	}
-	return a.drawTop(ctx, f, o)
+	return drawTop(ctx, con, f, o)
 }
 
 // printTop writes what it sees, one look below the other.
-func (a *app) printTop(ctx context.Context, poll func(context.Context) topLook, o topOptions) error {
-	s, all := newScreen(a.stdout), &topView{}
+func printTop(ctx context.Context, con *Console, poll func(context.Context) topLook, o topOptions) error {
+	s, all := newScreen(con.stdout), &topView{}
 	s.numeric = true
 	ticker := time.NewTicker(o.interval)
 	defer ticker.Stop()
@@ -94,16 +92,16 @@ func (a *app) printTop(ctx context.Context, poll func(context.Context) topLook, 
 }
 
 // drawTop draws what it sees anew in place: at each look, and when a key or another size of the terminal asks for it.
-func (a *app) drawTop(ctx context.Context, poll func(context.Context) topLook, o topOptions) (err error) {
+func drawTop(ctx context.Context, con *Console, poll func(context.Context) topLook, o topOptions) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var looking sync.WaitGroup
 	defer looking.Wait()
 	defer cancel()
-	keys, leave, err := a.keyboard(ctx)
+	keys, leave, err := con.keyboard(ctx)
 	if err != nil {
 		return err
 	}
-	s, v := newScreen(a.stdout), &topView{}
+	s, v := newScreen(con.stdout), &topView{}
 	defer func() { err = errors.Join(err, s.end(), leave()) }()
 	if keys != nil {
 		s.below = func() []string { return []string{v.foot()} }
@@ -173,8 +171,8 @@ func topPoller(g *gridclient.Client, monitor *job.Monitor) func(context.Context)
 }
 
 // keyboard returns what is typed, where somebody can: nil where nobody can. Only the end of the process ends the reading.
-func (a *app) keyboard(ctx context.Context) (keys <-chan string, leave func() error, err error) {
-	in, ok := a.stdin.(*os.File)
+func (con *Console) keyboard(ctx context.Context) (keys <-chan string, leave func() error, err error) {
+	in, ok := con.stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return nil, func() error { return nil }, nil
 	}
@@ -231,8 +229,8 @@ func (s *screen) summary(l topLook) string {
 		}
 	}
 	parts := []string{
-		count(agents, "agent"), count(cores, "core") + " offered", fmt.Sprintf("%d used", l.used()), count(running, "running job"),
-		count(lent, "unit") + " lent",
+		program.Count(agents, "agent"), program.Count(cores, "core") + " offered", fmt.Sprintf("%d used", l.used()), program.Count(running, "running job"),
+		program.Count(lent, "unit") + " lent",
 	}
 	if rate > 0 && s.numeric {
 		parts = append(parts, fmt.Sprintf("%.3g units/s", rate))

@@ -15,7 +15,7 @@ func TestNoteUndecided(t *testing.T) {
 		{Waits: true, Error: "exit: exit code 1\nno \x1b[2J file"}: "output:\n  exit: exit code 1\n  no ?[2J file\nif the job itself",
 	} {
 		var stderr strings.Builder
-		(&app{stderr: &stderr}).noteUndecided(gridclient.Status{Undecided: undecided})
+		noteUndecided(&Console{stderr: &stderr}, gridclient.Status{Undecided: undecided})
 		if got := stderr.String(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%+v: got %q", undecided, got)
 		}
@@ -26,7 +26,7 @@ func TestUndecidedJobWithResultsIsNotAdvisedToBeCancelled(t *testing.T) {
 	var stderr strings.Builder
 	s := gridclient.Status{Undecided: gridclient.Undecided{Waits: true}}
 	s.Accepted = 10
-	(&app{stderr: &stderr}).noteUndecided(s)
+	noteUndecided(&Console{stderr: &stderr}, s)
 	if got := stderr.String(); !strings.HasSuffix(got, "gridctl cancel "+s.Job.Short()+" --unit UNITS\n") {
 		t.Errorf("got %q", got)
 	}
@@ -34,7 +34,7 @@ func TestUndecidedJobWithResultsIsNotAdvisedToBeCancelled(t *testing.T) {
 
 func TestVerificationSaysOnceThatItsChecksWaitForOtherPCs(t *testing.T) {
 	var stderr strings.Builder
-	p := checkProgress{app: &app{stderr: &stderr}}
+	p := checkProgress{con: &Console{stderr: &stderr}}
 	s := gridclient.Status{Job: jobs.JobID{1}, Units: 4}
 	for _, waits := range []bool{false, true, true, false, true} {
 		s.Undecided.Waits = waits

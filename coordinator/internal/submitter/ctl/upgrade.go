@@ -18,7 +18,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-func newUpgradeCommand(a *app) *cobra.Command {
+func newUpgradeCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Sign agent releases and roll them out (operators)",
@@ -31,14 +31,14 @@ func newUpgradeCommand(a *app) *cobra.Command {
 		Args: knownVerb,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newUpgradeKeygenCommand(a), newUpgradeSignCommand(a), newUpgradeStartCommand(a),
-		newRolloutCommand(a, gridv1.UpgradesClient.Status, "status", "Show the rollout and the state of the machines",
+	cmd.AddCommand(newUpgradeKeygenCommand(con), newUpgradeSignCommand(con), newUpgradeStartCommand(con, login),
+		newRolloutCommand(con, login, gridv1.UpgradesClient.Status, "status", "Show the rollout and the state of the machines",
 			"status groups the machines by state and message. -o wide and -o json list every machine."),
-		newRolloutCommand(a, gridv1.UpgradesClient.Pause, "pause", "Let no more machines begin to install",
+		newRolloutCommand(con, login, gridv1.UpgradesClient.Pause, "pause", "Let no more machines begin to install",
 			"pause stops the rollout until resume. Installations that have begun still finish."),
-		newRolloutCommand(a, gridv1.UpgradesClient.Resume, "resume", "Continue a paused or halted rollout",
+		newRolloutCommand(con, login, gridv1.UpgradesClient.Resume, "resume", "Continue a paused or halted rollout",
 			"resume ends a pause or a halt. The machines that have failed so far no longer halt the rollout. To retry them, use start."),
-		newRolloutCommand(a, gridv1.UpgradesClient.Cancel, "cancel", "End the rollout",
+		newRolloutCommand(con, login, gridv1.UpgradesClient.Cancel, "cancel", "End the rollout",
 			"cancel ends the rollout. Installations that have begun still finish, and upgraded machines keep the new version."))
 	return cmd
 }
@@ -46,11 +46,11 @@ func newUpgradeCommand(a *app) *cobra.Command {
 // rolloutCall is a method of the Upgrades service that returns the status.
 type rolloutCall func(gridv1.UpgradesClient, context.Context, *gridv1.UpgradeRequest, ...grpc.CallOption) (*gridv1.UpgradeStatus, error)
 
-func newRolloutCommand(a *app, call rolloutCall, name, short, long string) *cobra.Command {
+func newRolloutCommand(con *Console, login *Login, call rolloutCall, name, short, long string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: name, Short: short, Long: long, Example: "  gridctl upgrade " + name, Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withGrid(cmd.Context(), func(g *gridclient.Client) error {
+			return login.withGrid(cmd.Context(), func(g *gridclient.Client) error {
 				var status *gridv1.UpgradeStatus
 				if err := callAsOperator(cmd.Context(), g, "upgrade "+name, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 					status, err = call(gridv1.NewUpgradesClient(conn), ctx, &gridv1.UpgradeRequest{})
@@ -58,15 +58,15 @@ func newRolloutCommand(a *app, call rolloutCall, name, short, long string) *cobr
 				}); err != nil {
 					return err
 				}
-				return a.showRollout(status)
+				return showRollout(con, status)
 			})
 		},
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
-func newUpgradeStartCommand(a *app) *cobra.Command {
+func newUpgradeStartCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start FOLDER",
 		Short: "Roll out a signed release",
@@ -76,13 +76,13 @@ func newUpgradeStartCommand(a *app) *cobra.Command {
 		Example:           "  gridctl upgrade start packages",
 		Args:              exactly("FOLDER"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.startUpgrade(cmd.Context(), args[0]) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return startUpgrade(cmd.Context(), con, login, args[0]) },
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
-func (a *app) startUpgrade(ctx context.Context, dir string) error {
+func startUpgrade(ctx context.Context, con *Console, login *Login, dir string) error {
 	folder, err := releasedir.Open(dir)
 	if err != nil {
 		return err
@@ -91,27 +91,27 @@ func (a *app) startUpgrade(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return a.withGrid(ctx, func(g *gridclient.Client) error {
-		status, err := a.startRollout(ctx, g, folder)
+	return login.withGrid(ctx, func(g *gridclient.Client) error {
+		status, err := startRollout(ctx, con, g, folder)
 		if err != nil {
 			return err
 		}
-		err = a.showRollout(status)
+		err = showRollout(con, status)
 		for _, warning := range rolloutWarnings(status, folder.Signers) {
-			a.warn(warning)
+			con.warn(warning)
 		}
 		if folder.Release.Expires.IsZero() {
-			a.warn("this release's signature never expires; sign later releases with an up-to-date gridctl")
+			con.warn("this release's signature never expires; sign later releases with an up-to-date gridctl")
 		}
 		if len(unlisted) > 0 {
-			a.warn("the release does not include " + strings.Join(unlisted, ", ") + "; to add packages, sign and start again")
+			con.warn("the release does not include " + strings.Join(unlisted, ", ") + "; to add packages, sign and start again")
 		}
 		return err
 	})
 }
 
 // startRollout sends the packages that the coordinator lacks, and starts the rollout.
-func (a *app) startRollout(ctx context.Context, g *gridclient.Client, folder *releasedir.Folder) (*gridv1.UpgradeStatus, error) {
+func startRollout(ctx context.Context, con *Console, g *gridclient.Client, folder *releasedir.Folder) (*gridv1.UpgradeStatus, error) {
 	req := &gridv1.StartUpgradeRequest{Release: &gridv1.SignedRelease{List: folder.Signed.List, Signatures: folder.Signed.Signatures}}
 	unsent := slices.Clone(folder.Release.Packages)
 	for {
@@ -134,7 +134,7 @@ func (a *app) startRollout(ctx context.Context, g *gridclient.Client, folder *re
 			if err != nil {
 				return nil, err
 			}
-			a.say("sending %s (%s)", p.File, bytesText(p.Size))
+			con.say("sending %s (%s)", p.File, bytesText(p.Size))
 			if err := g.SendPackage(ctx, data); err != nil {
 				return nil, fmt.Errorf("send %s to the coordinator: %w", p.File, err)
 			}

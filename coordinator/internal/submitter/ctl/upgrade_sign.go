@@ -8,13 +8,14 @@ import (
 	"aead.dev/minisign"
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/agent/release"
 	"idlegrid/coordinator/internal/submitter/releasedir"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
-func newUpgradeKeygenCommand(a *app) *cobra.Command {
+func newUpgradeKeygenCommand(con *Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "keygen KEYFILE",
 		Short: "Create a release key",
@@ -26,36 +27,36 @@ func newUpgradeKeygenCommand(a *app) *cobra.Command {
 		Example:           "  gridctl upgrade keygen release.key",
 		Args:              exactly("KEYFILE"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.generateReleaseKey(cmd.Context(), args[0]) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return generateReleaseKey(cmd.Context(), con, args[0]) },
 	}
 }
 
-func (a *app) generateReleaseKey(ctx context.Context, path string) error {
+func generateReleaseKey(ctx context.Context, con *Console, path string) error {
 	var passphrase string
 	public, err := releasedir.GenerateKey(path, func() (_ string, err error) {
-		passphrase, err = a.askNewPassphrase(ctx)
+		passphrase, err = con.askNewPassphrase(ctx)
 		return passphrase, err
 	})
 	if err != nil {
 		return err
 	}
-	a.say("wrote release key %s to %s, and its public key to %[2]s%s", release.KeyID(public.ID()), path, releasedir.PublicSuffix)
-	a.say("keep %s off the coordinator, and back it up; pin the public key on each PC:", path)
-	a.say("  gridagent join --upgrade-key %s\n  or, for the MSI: UPGRADE_KEY=%[1]s", public)
+	con.say("wrote release key %s to %s, and its public key to %[2]s%s", release.KeyID(public.ID()), path, releasedir.PublicSuffix)
+	con.say("keep %s off the coordinator, and back it up; pin the public key on each PC:", path)
+	con.say("  gridagent join --upgrade-key %s\n  or, for the MSI: UPGRADE_KEY=%[1]s", public)
 	if passphrase == "" {
-		a.warn(path + " is not encrypted: anyone who can read it can sign software that runs as root on the PCs")
+		con.warn(path + " is not encrypted: anyone who can read it can sign software that runs as root on the PCs")
 	}
-	return showTable(a.stdout, [][]string{{public.String()}}, 0)
+	return showTable(con.stdout, [][]string{{public.String()}}, 0)
 }
 
-func newUpgradeSignCommand(a *app) *cobra.Command {
+func newUpgradeSignCommand(con *Console) *cobra.Command {
 	var keyFiles, pins []string
 	cmd := &cobra.Command{
 		Use:   "sign FOLDER --key KEYFILE",
 		Short: "Sign the agent's packages in a folder",
 		Long: "sign lists the deb, rpm and MSI packages of gridagent in FOLDER/release.json, and signs that list. It replaces all\n" +
 			"earlier signatures, and needs no login. The packages must have their original names. The signature expires after\n" +
-			count(releasedir.ValidDays, "day") + ".\n\n" +
+			program.Count(releasedir.ValidDays, "day") + ".\n\n" +
 			"The newest version is the release. Older packages are for rollbacks: a machine's first upgrade through the grid needs\n" +
 			"the package of its installed version.\n\n" +
 			"Without a terminal, standard input has one line with the passphrase of each encrypted key.",
@@ -64,7 +65,7 @@ func newUpgradeSignCommand(a *app) *cobra.Command {
 		Args:              exactly("FOLDER"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.signRelease(cmd.Context(), args[0], keyFiles, pins)
+			return signRelease(cmd.Context(), con, args[0], keyFiles, pins)
 		},
 	}
 	cmd.Flags().StringArrayVar(&keyFiles, "key", nil, "the secret key's `KEYFILE`; repeatable: a machine needs to have pinned only one of the keys")
@@ -72,7 +73,7 @@ func newUpgradeSignCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) signRelease(ctx context.Context, dir string, keyFiles, pinTexts []string) error {
+func signRelease(ctx context.Context, con *Console, dir string, keyFiles, pinTexts []string) error {
 	if len(keyFiles) == 0 {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "upgrade sign: expected --key KEYFILE"), "gridctl upgrade keygen KEYFILE creates a key")
 	} else if len(keyFiles) > release.MaxKeys {
@@ -89,7 +90,7 @@ func (a *app) signRelease(ctx context.Context, dir string, keyFiles, pinTexts []
 	var keys []minisign.PrivateKey
 	var signers release.Keys
 	for _, path := range keyFiles {
-		key, err := releasedir.ReadKey(path, func() (string, error) { return a.askSecret(ctx, "Passphrase of "+path) })
+		key, err := releasedir.ReadKey(path, func() (string, error) { return con.askSecret(ctx, "Passphrase of "+path) })
 		if err != nil {
 			return err
 		}
@@ -110,41 +111,41 @@ func (a *app) signRelease(ctx context.Context, dir string, keyFiles, pinTexts []
 		rows = append(rows, []string{p.Platform, p.Version, use, p.File, p.SHA256})
 	}
 	slices.SortStableFunc(rows[1:], func(x, y []string) int { return strings.Compare(x[0], y[0]) })
-	if err := showTable(a.stdout, rows, 0); err != nil {
+	if err := showTable(con.stdout, rows, 0); err != nil {
 		return err
 	}
 	for _, name := range removed {
-		a.say("removed the earlier signature %s", name)
+		con.say("removed the earlier signature %s", name)
 	}
-	a.say("signed release %s with key %s; next: gridctl upgrade start %s", r.Version, strings.Join(signers.IDs(), " and key "), dir)
-	a.say("the signature expires on %s; after that, sign and start again", wording.ZonedMinute(r.Expires))
-	a.explainRelease(r, signers, pins)
+	con.say("signed release %s with key %s; next: gridctl upgrade start %s", r.Version, strings.Join(signers.IDs(), " and key "), dir)
+	con.say("the signature expires on %s; after that, sign and start again", wording.ZonedMinute(r.Expires))
+	explainRelease(con, r, signers, pins)
 	return nil
 }
 
 // explainRelease prints the keys that a release pins, and the machines that may refuse it.
-func (a *app) explainRelease(r release.Release, signers, pins release.Keys) {
+func explainRelease(con *Console, r release.Release, signers, pins release.Keys) {
 	withoutUpgrade, withoutRollback := releasedir.Gaps(r)
 	if len(withoutRollback) > 0 {
-		a.say("note: there is no older package for %s. A machine's first upgrade through the grid needs the package of its "+
+		con.say("note: there is no older package for %s. A machine's first upgrade through the grid needs the package of its "+
 			"installed version in the folder, for a rollback. After that, the machine keeps its last package.", strings.Join(withoutRollback, ", "))
 	}
 	if len(pins) > 0 {
-		a.say("THIS RELEASE REPLACES THE PINNED KEYS. A machine that installs it then trusts only:")
+		con.say("THIS RELEASE REPLACES THE PINNED KEYS. A machine that installs it then trusts only:")
 		for _, key := range pins {
-			a.say("  %s  %s", release.KeyID(key.ID()), key)
+			con.say("  %s  %s", release.KeyID(key.ID()), key)
 		}
 		for _, key := range signers {
 			if !hasKey(pins, key) {
-				a.warn("this release retires the signing key " + release.KeyID(key.ID()) + "; to keep it, sign again and add --pin " + key.String())
+				con.warn("this release retires the signing key " + release.KeyID(key.ID()) + "; to keep it, sign again and add --pin " + key.String())
 			}
 		}
 	}
 	if slices.ContainsFunc(r.Packages, func(p release.Package) bool { return p.Version == versionWithoutPreflight }) {
-		a.warn(noPreflightWarning + "; before you start, run gridagent join --upgrade-key none on the machines that must keep that version")
+		con.warn(noPreflightWarning + "; before you start, run gridagent join --upgrade-key none on the machines that must keep that version")
 	}
 	if len(withoutUpgrade) > 0 {
-		a.warn("there is no package of version " + r.Version + " for " + strings.Join(withoutUpgrade, ", ") + ": those machines will refuse the release")
+		con.warn("there is no package of version " + r.Version + " for " + strings.Join(withoutUpgrade, ", ") + ": those machines will refuse the release")
 	}
 }
 

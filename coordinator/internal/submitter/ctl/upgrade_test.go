@@ -12,7 +12,7 @@ import (
 func shownRollout(t *testing.T, format string, status *gridv1.UpgradeStatus) string {
 	t.Helper()
 	var out strings.Builder
-	if err := (&app{stdout: &out, format: format}).showRollout(status); err != nil {
+	if err := showRollout(&Console{stdout: &out, format: format}, status); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
@@ -113,9 +113,9 @@ func TestRolloutWarnsOfUpdatersThatIgnoreHolds(t *testing.T) {
 }
 
 func TestEachPassphraseIsALineOfStandardInput(t *testing.T) {
-	a := &app{stdin: strings.NewReader("\uFEFF first \r\n\nlast")}
+	con := &Console{stdin: strings.NewReader("\uFEFF first \r\n\nlast")}
 	for _, want := range []string{" first ", "", "last", ""} {
-		if got, err := a.askNewPassphrase(t.Context()); got != want || err != nil {
+		if got, err := con.askNewPassphrase(t.Context()); got != want || err != nil {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -78,14 +79,14 @@ func newRolloutView(status *gridv1.UpgradeStatus) rolloutView {
 	return v
 }
 
-func (a *app) showRollout(status *gridv1.UpgradeStatus) error {
+func showRollout(con *Console, status *gridv1.UpgradeStatus) error {
 	v := newRolloutView(status)
-	if !a.isDocument() {
+	if !con.isDocument() {
 		text := v.summary()
-		if a.format == formatTable {
+		if con.format == formatTable {
 			text += v.groups()
 		}
-		if _, err := io.WriteString(a.stdout, text); err != nil || a.format == formatTable {
+		if _, err := io.WriteString(con.stdout, text); err != nil || con.format == formatTable {
 			return err
 		}
 	}
@@ -101,7 +102,7 @@ func (a *app) showRollout(status *gridv1.UpgradeStatus) error {
 		}
 		d.rows, d.names = append(d.rows, row), append(d.names, m.ID)
 	}
-	return a.show(d)
+	return con.show(d)
 }
 
 // summary returns the lines about the rollout as a whole.
@@ -117,7 +118,7 @@ func (v rolloutView) summary() string {
 	for _, group := range v.byState() {
 		counts = append(counts, fmt.Sprintf("%d %s", len(group), singleLine(group[0].State, maxLabelRunes)))
 	}
-	lines := []string{strings.TrimSuffix(fmt.Sprintf("%s; %s: %s", headline, count(len(v.Machines), "machine"), strings.Join(counts, ", ")), ": ")}
+	lines := []string{strings.TrimSuffix(fmt.Sprintf("%s; %s: %s", headline, program.Count(len(v.Machines), "machine"), strings.Join(counts, ", ")), ": ")}
 	if !v.Started.IsZero() {
 		lines = append(lines, "started "+wording.Minute(v.Started)+" by "+cmp.Or(singleLine(v.StartedBy, maxLabelRunes), "an operator"))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -20,41 +21,38 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-func newValidateCommand(a *app) *cobra.Command {
-	var job string
+func newValidateCommand(con *Console, login *Login) *cobra.Command {
+	var source jobSource
 	cmd := &cobra.Command{
 		Use:   "validate job.yaml",
 		Short: "Check a job.yaml, its files and its program",
 		Long: "validate lists every mistake in a job.yaml with its line. For a valid job it solves the packages, and shows\n" +
 			"the settings, the first commands, and the files that would be sent. -o wide lists every file with its reason.",
 		Example: "  gridctl validate tour/job.yaml\n  generate-job | gridctl validate -f -",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.validate(cmd.Context(), job) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runValidate(cmd.Context(), con, login, source) },
 	}
-	fileFlag(cmd, &job)
-	a.allowFlag(cmd)
-	a.envFlag(cmd)
-	a.sendFolderFlag(cmd)
-	a.outputFlag(cmd)
+	source.fileFlags(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
-func (a *app) validate(ctx context.Context, path string) error {
-	job, err := a.checkJob(ctx, path)
+func runValidate(ctx context.Context, con *Console, login *Login, source jobSource) error {
+	job, err := checkJob(ctx, con, login, source)
 	if err != nil {
 		return err
 	}
-	v := a.newJobView(job)
-	return a.show(data{value: v, rows: v.rows(a.format == formatWide), names: []string{v.Name}})
+	v := newJobView(con, job)
+	return con.show(data{value: v, rows: v.rows(con.format == formatWide), names: []string{v.Name}})
 }
 
 // checkJob is loadJob without downloads, and for programs the problems are data.
-func (a *app) checkJob(ctx context.Context, path string) (*loadedJob, error) {
-	job, err := a.prepare(ctx, path, draft.Check)
+func checkJob(ctx context.Context, con *Console, login *Login, source jobSource) (*loadedJob, error) {
+	job, err := prepare(ctx, con, login, source, draft.Check)
 	if err == nil {
 		err = draft.Interruptibly(ctx, job.hash)
 	}
-	if problems := manifest.Problems(nil); errors.As(err, &problems) && (a.format == formatJSON || a.format == formatYAML) {
-		err = errors.Join(err, a.show(data{value: invalidView(problems)}))
+	if problems := manifest.Problems(nil); errors.As(err, &problems) && (con.format == formatJSON || con.format == formatYAML) {
+		err = errors.Join(err, con.show(data{value: invalidView(problems)}))
 	}
 	return job, err
 }
@@ -135,7 +133,7 @@ type programView struct {
 const shownCommands = 3
 
 // newJobView also prints the warnings about the files that the job sends.
-func (a *app) newJobView(job *loadedJob) *jobView {
+func newJobView(con *Console, job *loadedJob) *jobView {
 	spec, build := job.Spec, job.build
 	m := build.Manifest
 	v := &jobView{
@@ -172,7 +170,7 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 		}
 	}
 	v.Sent, v.NotSent = job.Contents(build), job.notSent()
-	job.Warn(v.Sent, a.notify)
+	job.Warn(v.Sent, con.notify)
 	v.summary = clean(sent.Describe(v.Sent).Summary)
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
@@ -216,7 +214,7 @@ func (v *jobView) rows(wide bool) [][]string {
 		{"units", strconv.FormatUint(v.Units, 10)},
 		{"bundle", strconv.FormatUint(uint64(v.Bundle), 10)},
 		{kind, v.Program.String()},
-		{"inputs", fmt.Sprintf("%s, %s", count(v.Inputs.Count, "file"), bytesText(v.Inputs.Bytes))},
+		{"inputs", fmt.Sprintf("%s, %s", program.Count(v.Inputs.Count, "file"), bytesText(v.Inputs.Bytes))},
 		{"memory", v.memory},
 		{"timeout", v.timeout},
 		{"retries", strconv.FormatUint(uint64(v.Retries), 10)},

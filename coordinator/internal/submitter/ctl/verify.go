@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -30,7 +31,7 @@ type verifyOptions struct {
 	timeout   time.Duration
 }
 
-func newVerifyCommand(a *app) *cobra.Command {
+func newVerifyCommand(con *Console, login *Login) *cobra.Command {
 	var o verifyOptions
 	var all, asJSON bool
 	cmd := &cobra.Command{
@@ -48,21 +49,21 @@ func newVerifyCommand(a *app) *cobra.Command {
 			if all && cmd.Flags().Changed("sample") {
 				return jobs.Errorf(jobs.Invalid, "--all and --sample exclude each other")
 			}
-			if asJSON && cmd.Flags().Changed(outputFlagName) && a.format != formatJSON {
-				return jobs.Errorf(jobs.Invalid, "--json and -o %s exclude each other", a.format)
+			if asJSON && cmd.Flags().Changed(outputFlagName) && con.format != formatJSON {
+				return jobs.Errorf(jobs.Invalid, "--json and -o %s exclude each other", con.format)
 			}
 			if all {
 				o.percent = 100
 			}
 			if asJSON {
-				a.format = formatJSON
+				con.format = formatJSON
 			}
 			return within(cmd.Context(), o.timeout, func(ctx context.Context) error {
-				return a.withJob(ctx, args[0], func(j *job.Job) error {
+				return login.withJob(ctx, args[0], func(j *job.Job) error {
 					if err := j.CheckCurrent(args[0]); err != nil {
 						return err
 					}
-					return a.verify(ctx, j, o)
+					return runVerify(ctx, con, j, o)
 				})
 			})
 		},
@@ -77,7 +78,7 @@ func newVerifyCommand(a *app) *cobra.Command {
 	})
 	f.BoolVar(&asJSON, "json", false, "the same as -o json")
 	addTimeout(cmd, &o.timeout)
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -92,20 +93,20 @@ func (o *verifyOptions) parseSample(text string) (err error) {
 	return nil
 }
 
-func (a *app) verify(ctx context.Context, j *job.Job, o verifyOptions) error {
-	m, progress := j.Manifest(), checkProgress{app: a}
+func runVerify(ctx context.Context, con *Console, j *job.Job, o verifyOptions) error {
+	m, progress := j.Manifest(), checkProgress{con: con}
 	options := job.VerifyOptions{Percent: o.percent, Units: o.units, Tolerance: *cmp.Or(o.tolerance, &m.Tolerance), Progress: progress.update}
 	if o.percent == 0 && o.units == 0 {
 		options.Percent = cmp.Or(m.VerifyPercent, defaultVerifyPercent)
 	}
 	result, err := j.Verify(ctx, options)
 	if progress.close(); errors.Is(err, job.ErrUnfinished) {
-		return &incompleteError{jobs.WithHint(fmt.Errorf("job %s is not finished: %w", j.ID().Short(), err), "gridctl wait %s", j.ID().Short())}
+		return markIncomplete(jobs.WithHint(fmt.Errorf("job %s is not finished: %w", j.ID().Short(), err), "gridctl wait %s", j.ID().Short()))
 	} else if err != nil {
 		return err
 	}
 	v := newVerifyView(j, result)
-	if err := a.show(v.data()); err != nil {
+	if err := con.show(v.data()); err != nil {
 		return err
 	}
 	return v.failure("gridctl results " + j.ID().Short() + " --wait")
@@ -113,7 +114,7 @@ func (a *app) verify(ctx context.Context, j *job.Job, o verifyOptions) error {
 
 // checkProgress shows each round of check jobs as a progress bar of its own.
 type checkProgress struct {
-	app    *app
+	con    *Console
 	first  jobs.JobID // of the round that is shown
 	bar    *progress
 	outage gridclient.OutageNotice
@@ -124,23 +125,23 @@ type checkProgress struct {
 func (p *checkProgress) update(poll gridclient.Poll) {
 	if text := p.outage.Next(poll); text != "" {
 		p.close()
-		p.app.say("%s", text)
+		p.con.say("%s", text)
 	}
 	all := poll.Statuses
 	state := gridProgress(all...)
 	state.failed = 0 // The report explains failed checks.
 	if all[0].Job != p.first {
 		p.close()
-		p.app.say("verifying: running %s again on other PCs", count(state.total, "unit"))
+		p.con.say("verifying: running %s again on other PCs", program.Count(state.total, "unit"))
 		p.first, p.waitExplained = all[0].Job, false
 	}
 	if i := slices.IndexFunc(all, func(s gridclient.Status) bool { return s.Undecided.Waits }); i >= 0 && !p.waitExplained {
 		p.close()
-		p.app.say("%s", clean(all[i].Undecided.Summary()))
+		p.con.say("%s", all[i].Undecided.Summary())
 		p.waitExplained = true
 	}
 	if p.bar == nil {
-		p.bar = p.app.startProgress("agent", &pace.Pace{})
+		p.bar = p.con.startProgress("agent", &pace.Pace{})
 	}
 	p.bar.Update(state)
 }
@@ -153,14 +154,14 @@ func (p *checkProgress) close() {
 }
 
 // noteUnverified keeps a job's verify key from being ignored silently.
-func (a *app) noteUnverified(j *job.Job) {
+func noteUnverified(con *Console, j *job.Job) {
 	percent := j.Manifest().VerifyPercent
 	switch state := j.Ended(); {
 	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
 	case state != "":
-		a.warnf("these results may not have been verified, and a job that is %s cannot be", state)
+		con.warnf("these results may not have been verified, and a job that is %s cannot be", state)
 	default:
-		a.warnf("this command did not verify the results, although the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
+		con.warnf("this command did not verify the results, although the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), j.ID().Short())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -91,9 +92,9 @@ func (v *verifyView) data() data {
 
 func (v *verifyView) lines() []string {
 	lines := []string{fmt.Sprintf("%d of %s confirmed by other PCs, with %s; the job ran %s on %s",
-		v.Confirmed, count(v.Sampled, "sampled unit"), count(v.ExtraRuns, "extra run"), count(v.Units, "unit"), count(v.Machines, "PC"))}
+		v.Confirmed, program.Count(v.Sampled, "sampled unit"), program.Count(v.ExtraRuns, "extra run"), program.Count(v.Units, "unit"), program.Count(v.Machines, "PC"))}
 	if v.Reused > 0 {
-		lines = append(lines, "not covered: "+count(v.Reused, "reused result"))
+		lines = append(lines, "not covered: "+program.Count(v.Reused, "reused result"))
 	}
 	for _, f := range v.Faulty {
 		lines = append(lines, f.lines()...)
@@ -117,12 +118,12 @@ func (v *verifyView) lines() []string {
 
 func (f *faultyPCView) lines() []string {
 	const fullList = " (gridctl verify --json lists all)"
-	lines := []string{fmt.Sprintf("PC %s is faulty: it was wrong in %d of %s", shortKey(f.Key), f.Wrong, count(f.Compared, "compared run"))}
+	lines := []string{fmt.Sprintf("PC %s is faulty: it was wrong in %d of %s", shortKey(f.Key), f.Wrong, program.Count(f.Compared, "compared run"))}
 	if len(f.Reported) > 0 {
-		lines = append(lines, fmt.Sprintf("  %s came from it: %s", count(len(f.Reported), "unit"), unitRanges(f.Reported, fullList)))
+		lines = append(lines, fmt.Sprintf("  %s came from it: %s", program.Count(len(f.Reported), "unit"), unitRanges(f.Reported, fullList)))
 	}
 	if len(f.Resumed) > 0 {
-		lines = append(lines, fmt.Sprintf("  %s resumed from its checkpoints: %s", count(len(f.Resumed), "unit"), unitRanges(f.Resumed, fullList)))
+		lines = append(lines, fmt.Sprintf("  %s resumed from its checkpoints: %s", program.Count(len(f.Resumed), "unit"), unitRanges(f.Resumed, fullList)))
 	}
 	return append(lines, "  the operator removes it with: "+f.Command)
 }
@@ -140,7 +141,7 @@ func (d *disputeView) line() string {
 // failure returns the error of a verification that did not confirm the results. fetchAgain is the command that downloads them.
 func (v *verifyView) failure(fetchAgain string) error {
 	fail := func(hint, format string, args ...any) error {
-		return &incompleteError{jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not verified: %s", v.job.Short(), fmt.Sprintf(format, args...)), "%s", hint)}
+		return markIncomplete(jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not verified: %s", v.job.Short(), fmt.Sprintf(format, args...)), "%s", hint))
 	}
 	switch v.Verdict {
 	case verify.Faulty:
@@ -148,17 +149,17 @@ func (v *verifyView) failure(fetchAgain string) error {
 		if slices.ContainsFunc(v.Faulty, func(f faultyPCView) bool { return len(f.Resumed) > 0 }) {
 			hint = "once the operator has revoked the PCs, submit the job again: units that resumed from their checkpoints do not run again in this one"
 		}
-		return fail(hint, "%s gave wrong results", count(len(v.Faulty), "PC"))
+		return fail(hint, "%s gave wrong results", program.Count(len(v.Faulty), "PC"))
 	case verify.NotReproducible:
 		return fail("print times and host names to standard error, and seed random numbers from the unit; "+
 			"for rounding differences, use --tolerance, or compare in job.yaml",
 			"this program is not reproducible: its results differ between runs, and no PC stands out")
 	case verify.Undecided:
 		return fail("verify again with a larger --sample, when at least three PCs offer cores; if the job has too few units for that, compare them with gridctl run",
-			"the results of %s differ, and too few units or PCs show whether a PC or the program is the cause", count(len(v.Differing), "unit"))
+			"the results of %s differ, and too few units or PCs show whether a PC or the program is the cause", program.Count(len(v.Differing), "unit"))
 	case verify.Incomplete:
 		return fail("each unit needs a second PC that can run it; verify again when more PCs offer cores",
-			"%s could not be checked on another PC", count(len(v.Unchecked), "sampled unit"))
+			"%s could not be checked on another PC", program.Count(len(v.Unchecked), "sampled unit"))
 	case verify.Verified:
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"idlegrid/agent/program"
 )
 
-func newVersionCommand(a *app) *cobra.Command {
+func newVersionCommand(con *Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Show gridctl's version",
@@ -16,9 +16,9 @@ func newVersionCommand(a *app) *cobra.Command {
 		Args:    nothing,
 		RunE: func(*cobra.Command, []string) error {
 			v := program.VersionOf("gridctl")
-			return a.show(data{value: v, rows: v.Rows(), names: []string{v.Version}})
+			return con.show(data{value: v, rows: v.Rows(), names: []string{v.Version}})
 		},
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }

@@ -31,7 +31,7 @@ func someJobs(cmd *cobra.Command, args []string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: expected at least one job", cmd.CommandPath()), "%s JOB...", cmd.CommandPath())
 }
 
-func newWaitCommand(a *app) *cobra.Command {
+func newWaitCommand(con *Console, login *Login) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "wait JOB...",
@@ -40,16 +40,18 @@ func newWaitCommand(a *app) *cobra.Command {
 			"3 if any failed or a job was cancelled or expired, and 124 after --timeout.",
 		Example: "  gridctl wait tour --timeout 1h && gridctl results tour",
 		Args:    someJobs,
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.wait(cmd.Context(), args, timeout) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runWait(cmd.Context(), con, login, args, timeout)
+		},
 	}
 	addTimeout(cmd, &timeout)
 	return cmd
 }
 
-func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) error {
+func runWait(ctx context.Context, con *Console, login *Login, names []string, timeout time.Duration) error {
 	return within(ctx, timeout, func(ctx context.Context) error {
-		return a.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error {
-			display := &waitDisplay{app: a}
+		return login.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error {
+			display := newWaitDisplay(con, waitOptions{})
 			all, err := job.Watch(g, list).Await(ctx, func(all []job.Status) error {
 				display.updateAll(ctx, all)
 				return nil
@@ -59,7 +61,7 @@ func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) e
 			} else if err != nil {
 				return jobs.WithHint(err, "the jobs keep running: gridctl status")
 			}
-			return a.verdict(all)
+			return showVerdict(con, all)
 		})
 	})
 }

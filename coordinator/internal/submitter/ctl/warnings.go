@@ -18,34 +18,31 @@ const (
 	sampleTimeout  = 2 * time.Second
 )
 
-func (a *app) showWarnings(all []warnings.Warning) {
+func showWarnings(con *Console, all []warnings.Warning) {
 	for _, w := range all {
-		a.notify(w.Notice)
+		con.notify(w.Notice)
 	}
 }
 
 // showUnitWarnings prints the warnings about the delivered units.
 func (d *delivery) showUnitWarnings(ctx context.Context) {
-	j := warnings.Job{Reuses: d.manifest.Reuses(), RemedyForR: func(packages []string) string { return softwareRemedy(ctx, d.loaded, packages) }}
-	if d.options.Temporary {
-		j.Caller = warnings.OneLine
-	}
-	d.showWarnings(j.OfUnits(d.Notices, d.Rows))
+	remedy := func(packages []string) string { return d.softwareRemedy(ctx, packages) }
+	showWarnings(d.con, warnings.Job{Caller: d.adviser.Caller, Reuses: d.manifest.Reuses(), RemedyForR: remedy}.OfUnits(d.Notices, d.Rows))
 }
 
 // showRunWarnings prints the warnings about a single run on this machine.
-func (a *app) showRunWarnings(subject string, r *results.Result) error {
+func showRunWarnings(con *Console, subject string, r *results.Result) error {
 	stderr, err := r.Data().Stderr.Bytes()
 	if err != nil {
 		return fmt.Errorf("read the standard error of %s: %w", subject, err)
 	}
-	a.showWarnings(warnings.Job{}.OfRun(subject, stderr))
+	showWarnings(con, warnings.Job{}.OfRun(subject, stderr))
 	return nil
 }
 
 // showSampledWarnings prints the warnings about one accepted unit of a job. It gives up quietly, because the job's status must appear
 // even if no holder answers.
-func (a *app) showSampledWarnings(ctx context.Context, j *job.Job) {
+func showSampledWarnings(ctx context.Context, con *Console, j *job.Job) {
 	g, run := j.Client(), j.Selected()
 	if !run.Manifest.IsNative() && len(run.Manifest.Outputs) == 0 && !run.Manifest.IsEncrypted() {
 		return
@@ -58,8 +55,16 @@ func (a *app) showSampledWarnings(ctx context.Context, j *job.Job) {
 			continue
 		}
 		if outcome, err := g.Outcome(ctx, run, unit, tries[0]); err == nil {
-			a.showWarnings(warnings.Job{Reuses: run.Manifest.Reuses()}.Of(results.NoticesOf(j.NumberOf(run, unit), ledger.Accepted, outcome.Stderr)))
+			showWarnings(con, warnings.Job{Reuses: run.Manifest.Reuses()}.Of(results.NoticesOf(j.NumberOf(run, unit), ledger.Accepted, outcome.Stderr)))
 		}
 		return
 	}
+}
+
+// softwareRemedy is draft.Draft.SoftwareRemedy. It returns "" without a draft.
+func (d *delivery) softwareRemedy(ctx context.Context, rPackages []string) string {
+	if d.draft == nil {
+		return ""
+	}
+	return d.draft.SoftwareRemedy(ctx, rPackages)
 }

@@ -23,7 +23,7 @@ import (
 	"idlegrid/jobs"
 )
 
-func newWatchCommand(a *app) *cobra.Command {
+func newWatchCommand(con *Console, login *Login) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "watch [JOB...]",
@@ -34,32 +34,34 @@ func newWatchCommand(a *app) *cobra.Command {
 			"The exit code is 0 if every unit was accepted, 3 if not, and 124 after --timeout. Ctrl-C stops watching with\n" +
 			"exit code 0; the jobs keep running.",
 		Example: "  gridctl watch tour\n  gridctl watch -o name | xargs -n1 gridctl results",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.watch(cmd.Context(), args, timeout) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runWatch(cmd.Context(), con, login, args, timeout)
+		},
 	}
 	addTimeout(cmd, &timeout)
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
-func (a *app) watch(ctx context.Context, names []string, timeout time.Duration) error {
+func runWatch(ctx context.Context, con *Console, login *Login, names []string, timeout time.Duration) error {
 	return within(ctx, timeout, func(ctx context.Context) error {
-		return a.withMonitor(ctx, names, func(g *gridclient.Client, monitor *job.Monitor) error {
+		return withMonitor(ctx, con, login, names, func(g *gridclient.Client, monitor *job.Monitor) error {
 			if len(monitor.Jobs()) == 0 {
-				a.noJobs(g)
+				noJobs(con, g)
 				return nil
 			}
-			all, err := a.showUntilOver(ctx, monitor)
+			all, err := showUntilOver(ctx, con, monitor)
 			if err != nil {
-				return a.unwatched(ctx, err)
+				return unwatched(ctx, con, err)
 			}
-			return a.verdict(all)
+			return showVerdict(con, all)
 		})
 	})
 }
 
 // showUntilOver shows the status of jobs until they are over, and returns the last.
-func (a *app) showUntilOver(ctx context.Context, monitor *job.Monitor) ([]job.Status, error) {
-	show, end := a.watcher()
+func showUntilOver(ctx context.Context, con *Console, monitor *job.Monitor) ([]job.Status, error) {
+	show, end := watcher(con)
 	var outage gridclient.OutageNotice
 	all, err := monitor.Await(ctx, func(all []job.Status) error {
 		for _, s := range all {
@@ -67,7 +69,7 @@ func (a *app) showUntilOver(ctx context.Context, monitor *job.Monitor) ([]job.St
 				if err := end(); err != nil {
 					return err
 				}
-				a.say("%s", text)
+				con.say("%s", text)
 			}
 		}
 		return show(all)
@@ -76,34 +78,33 @@ func (a *app) showUntilOver(ctx context.Context, monitor *job.Monitor) ([]job.St
 }
 
 // unwatched is how watch ends before its jobs: not badly if that was somebody's wish.
-func (a *app) unwatched(ctx context.Context, err error) error {
-	var timeout *timeoutError
-	if ctx.Err() == nil || errors.As(err, &timeout) {
+func unwatched(ctx context.Context, con *Console, err error) error {
+	if ctx.Err() == nil || isTimeout(err) {
 		return err
 	}
-	a.say("the jobs keep running")
+	con.say("the jobs keep running")
 	return nil
 }
 
 // watcher returns how the state of jobs is shown, and what ends the showing.
-func (a *app) watcher() (show func([]job.Status) error, end func() error) {
+func watcher(con *Console) (show func([]job.Status) error, end func() error) {
 	none := func() error { return nil }
 	switch {
-	case a.format == formatJSON:
-		return changes(func(s job.Status) error { return json.NewEncoder(a.stdout).Encode(s.Document()) }), none
-	case a.format == formatYAML:
+	case con.format == formatJSON:
+		return changes(func(s job.Status) error { return json.NewEncoder(con.stdout).Encode(s.Document()) }), none
+	case con.format == formatYAML:
 		return changes(func(s job.Status) error {
-			_, err := fmt.Fprintln(a.stdout, "---")
-			return errors.Join(err, program.ShowYAML(a.stdout, s.Document()))
+			_, err := fmt.Fprintln(con.stdout, "---")
+			return errors.Join(err, program.ShowYAML(con.stdout, s.Document()))
 		}), none
-	case a.format == formatName:
-		return namesOfOver(a.stdout), none
-	case isTerminal(a.stdout) && takesEscapes(a.stdout):
-		s := newScreen(a.stdout)
+	case con.format == formatName:
+		return namesOfOver(con.stdout), none
+	case isTerminal(con.stdout) && takesEscapes(con.stdout):
+		s := newScreen(con.stdout)
 		return func(all []job.Status) error { return s.show(countsOf(all)) }, s.end
 	}
 	return changes(func(s job.Status) error {
-		_, err := fmt.Fprintln(a.stdout, statusLine(s.Status))
+		_, err := fmt.Fprintln(con.stdout, statusLine(s.Status))
 		return err
 	}), none
 }
@@ -157,7 +158,7 @@ func statusLine(s gridclient.Status) string {
 		text += fmt.Sprintf(", %d failed", s.Failed)
 	}
 	if s.Agents > 0 {
-		text += ", " + count(s.Agents, "agent")
+		text += ", " + program.Count(s.Agents, "agent")
 	}
 	if keptUntilExpiry(s) {
 		text += ", results kept until " + untilText(s.Expires)
@@ -182,16 +183,7 @@ type screen struct {
 }
 
 func newScreen(w io.Writer) *screen {
-	size := func() (int, int) {
-		const usualWidth, usualHeight = 80, 24
-		if f, ok := w.(*os.File); ok {
-			if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 && height > 0 {
-				return width, height
-			}
-		}
-		return usualWidth, usualHeight
-	}
-	return &screen{w: w, size: size, now: time.Now, paces: jobPaces{}, runs: jobPaces{}}
+	return &screen{w: w, size: func() (int, int) { return terminalSize(w) }, now: time.Now, paces: jobPaces{}, runs: jobPaces{}}
 }
 
 // What a terminal is told: these it has understood since the VT100.
@@ -365,4 +357,14 @@ func cut(s string, width int) string {
 		return string(runes[:max(width-1, 0)]) + "…"
 	}
 	return s
+}
+
+// terminalSize returns the size of the terminal behind a stream, or else a usual one.
+func terminalSize(w io.Writer) (width, height int) {
+	if f, ok := w.(*os.File); ok {
+		if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 && height > 0 {
+			return width, height
+		}
+	}
+	return 80, 24
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
@@ -15,7 +16,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-func newWhyCommand(a *app) *cobra.Command {
+func newWhyCommand(con *Console, login *Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why JOB",
 		Short: "Explain why a job is waiting",
@@ -26,9 +27,9 @@ func newWhyCommand(a *app) *cobra.Command {
 			"reports. The coordinator must be running.",
 		Example: "  gridctl why delays",
 		Args:    exactly("JOB"),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.why(cmd.Context(), args) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return runWhy(cmd.Context(), con, login, args) },
 	}
-	a.outputFlag(cmd)
+	outputFlag(cmd, &con.format)
 	return cmd
 }
 
@@ -47,12 +48,12 @@ type whyView struct {
 	OfflineKeepers []string `json:"offline_keepers,omitempty"`
 }
 
-func (a *app) why(ctx context.Context, names []string) error {
+func runWhy(ctx context.Context, con *Console, login *Login, names []string) error {
 	ctx = gridclient.WithoutWaking(ctx)
-	return a.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return a.explain(ctx, g, list[0].Status(ctx)) })
+	return login.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return explain(ctx, con, g, list[0].Status(ctx)) })
 }
 
-func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Status) error {
+func explain(ctx context.Context, con *Console, g *gridclient.Client, status job.Status) error {
 	s := status.Status
 	v := &whyView{ID: s.ID, State: s.State, Reasons: []why.Reason{}, RunTimes: status.RunTimes()}
 	d := data{value: v}
@@ -63,13 +64,13 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 		explanation, err = status.Explanation(ctx)
 		status.WithoutKeepAwake = explanation.WithoutKeepAwake
 	}
-	a.noteTiming(status, unitValues(ctx, status.Of))
+	noteTiming(con, status, unitValues(ctx, status.Of))
 	switch {
 	case s.State == gridclient.StateHeld:
-		a.notify(waitReason(s))
+		con.notify(waitReason(s))
 	case running:
 		v.Undecided = s.Undecided
-		a.noteUndecided(s) // It comes from the stewards, so the user sees it even if the coordinator is off.
+		noteUndecided(con, s) // It comes from the stewards, so the user sees it even if the coordinator is off.
 		if err != nil {
 			return err
 		}
@@ -77,67 +78,67 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 			v.Offline = explanation.Offline
 		}
 		if len(v.Reasons) == 0 {
-			a.say("%s", why.Summary(nil))
+			con.say("%s", why.Summary(nil))
 			break
 		}
-		a.say("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), clean(s.Name), doneText(s), s.Lent, count(s.Agents, "agent"))
+		con.say("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), s.Name, doneText(s), s.Lent, program.Count(s.Agents, "agent"))
 		if v.CommandMissing = explanation.CommandMissing(); v.CommandMissing {
-			a.say("%s", clean(g.DescribeMissingCommand(ctx, status.Active())))
-			a.hint(missingCommandHint)
+			con.say("%s", g.DescribeMissingCommand(ctx, status.Active()))
+			con.hint(missingCommandHint)
 		} else if s.State == gridclient.StateUnknown {
-			a.say("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
+			con.say("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
 		} else if text := why.Unleased(v.Reasons, s.Agents); text != "" && !s.Undecided.Waits {
-			a.say("%s", text)
+			con.say("%s", text)
 		}
 		d.rows = [][]string{{"AGENTS", "REASON", "REMEDY"}}
 	default:
 		if s.FinishedOffline() {
-			a.notify(waitReason(s))
+			con.notify(waitReason(s))
 			break
 		}
-		a.say("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
+		con.say("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
 	}
-	a.noteOffline(v.Offline)
-	v.OfflineKeepers = a.noteOfflineKeepers(ctx, g, status)
+	noteOffline(con, v.Offline)
+	v.OfflineKeepers = noteOfflineKeepers(ctx, con, g, status)
 	for _, r := range v.Reasons {
 		d.rows, d.names = append(d.rows, []string{fmt.Sprint(r.Agents), r.Text, r.Remedy}), append(d.names, r.Code)
 		for _, c := range r.Causes {
 			d.rows = append(d.rows, []string{"", fmt.Sprintf("on %d of them: %s", c.Agents, c.Text), "for the operator: " + c.Remedy})
 		}
 	}
-	return a.show(d)
+	return con.show(d)
 }
 
 // noteUndecided explains a job whose failures do not count yet, and prints the latest error. It prints nothing for other jobs.
-func (a *app) noteUndecided(s gridclient.Status) {
+func noteUndecided(con *Console, s gridclient.Status) {
 	if !s.Undecided.Waits {
 		return
 	}
-	a.say("%s", clean(s.Undecided.Summary()))
+	con.say("%s", s.Undecided.Summary())
 	if s.Undecided.Error == "" {
-		a.say("the steward has no error message yet; gridctl logs %s 0 prints the first unit's output if its failure was reported", s.Job.Short())
+		con.say("the steward has no error message yet; gridctl logs %s 0 prints the first unit's output if its failure was reported", s.Job.Short())
 	} else {
-		a.say("the latest failure, with the end of its output:")
+		con.say("the latest failure, with the end of its output:")
 		for line := range strings.SplitSeq(harmless(s.Undecided.Error), "\n") {
-			a.say("  %s", line)
+			con.say("  %s", line)
 		}
 	}
 	if s.Accepted == 0 {
-		a.say("if the job itself is at fault, end it with gridctl cancel %s", s.Job.Short())
+		con.say("if the job itself is at fault, end it with gridctl cancel %s", s.Job.Short())
 	} else { // A cancelled job would lose its results after an hour.
-		a.say("to give up unfinished units and keep the results, list them with gridctl status %s --units, "+
+		con.say("to give up unfinished units and keep the results, list them with gridctl status %s --units, "+
 			"and end them with gridctl cancel %[1]s --unit UNITS", s.Job.Short())
 	}
 }
 
-func (a *app) noteOffline(offline why.Offline) {
+func noteOffline(con *Console, offline why.Offline) {
 	for _, note := range offline.Notes() {
-		a.say("%s", note)
+		con.say("%s", note)
 	}
 }
 
 // noteOfflineKeepers prints and returns the IDs of the absent PCs that keep a job's reports, if the coordinator names them.
-func (a *app) noteOfflineKeepers(ctx context.Context, g *gridclient.Client, s job.Status) (ids []string) {
+func noteOfflineKeepers(ctx context.Context, con *Console, g *gridclient.Client, s job.Status) (ids []string) {
 	if s.Offline == 0 {
 		return nil
 	}
@@ -145,19 +146,19 @@ func (a *app) noteOfflineKeepers(ctx context.Context, g *gridclient.Client, s jo
 		ids = append(ids, id.Short())
 	}
 	if len(ids) > 0 {
-		a.say("the reports of finished units are on these absent PCs, which gridctl nodes --all names: %s", strings.Join(ids, " "))
+		con.say("the reports of finished units are on these absent PCs, which gridctl nodes --all names: %s", strings.Join(ids, " "))
 	}
 	return ids
 }
 
 // noteNoAgent reports that a new job waits for an agent, and counts the PCs that are asleep or off.
-func (a *app) noteNoAgent(ctx context.Context, j *job.Job) {
-	a.say("no agent is online yet: the coordinator delivers the job when one joins, is undrained or leaves a metered network")
+func noteNoAgent(ctx context.Context, con *Console, j *job.Job) {
+	con.say("no agent is online yet: the coordinator delivers the job when one joins, is undrained or leaves a metered network")
 	switch all, err := j.Client().Explanations(ctx, j.Runs()); {
 	case err == nil:
-		a.noteOffline(all[0].Offline)
+		noteOffline(con, all[0].Offline)
 	case jobs.KindOf(err) != jobs.Unsupported: // The job is submitted, so the command must not fail.
-		a.say("cannot ask the coordinator whether PCs are asleep: %s", clean(err.Error()))
+		con.say("cannot ask the coordinator whether PCs are asleep: %s", err.Error())
 	}
 }
 

@@ -86,7 +86,7 @@ type Report struct {
 	Replaced bool
 
 	Notices      results.Notices
-	Lacking      *Lacking          // nil if the job's folder is not known
+	Lacking      *unsent.Lacking   // nil if the job's folder is not known
 	FailureTail  []byte            // the end of the standard error of the first failed unit
 	Verification *job.Verification // nil if none has ended
 	Exported

@@ -13,18 +13,6 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-// Lacking describes the files that a job's units lacked, or may have lacked.
-type Lacking struct {
-	// Observed has the files that units looked for, and Mentioned those that only the text of a script names.
-	Observed, Mentioned []unsent.Missing
-	// Untested has the files that a script mentions, if no unit has succeeded. The units may need them once they get further.
-	Untested []unsent.Missing
-	// Offered is that of unsent.Review.
-	Offered []string
-	// ObservedUnits counts the units that were observed throughout.
-	ObservedUnits uint64
-}
-
 const combineSubject = "the combine step"
 
 // reviewer passes results to the job's review, and reports each file that the units lack once.
@@ -33,7 +21,7 @@ type reviewer struct {
 
 	mu      sync.Mutex // guards the fields below
 	review  *unsent.Review
-	lacking Lacking
+	lacking unsent.Lacking
 }
 
 // newReviewer returns nil if the job was not read from a folder of this user.
@@ -126,7 +114,7 @@ func (r *reviewer) finishUnits(hasAll bool) {
 }
 
 // finish returns what the units lacked. The mentions count once no further result can show that they are outputs.
-func (r *reviewer) finish(report *Report) *Lacking {
+func (r *reviewer) finish(report *Report) *unsent.Lacking {
 	allObserved := r.lacking.ObservedUnits >= report.Rows.Len()
 	if c := report.Combined; c != nil {
 		r.add(combineSubject, c.Result)
@@ -157,7 +145,7 @@ func ObservedUnits(written results.Written, job jobs.Digest) (units uint64, isKn
 }
 
 // ReviewUnit returns what a unit lacked that ran by itself.
-func ReviewUnit(review *unsent.Review, unit uint64, result *results.Result, onMissing func(unsent.Missing)) *Lacking {
+func ReviewUnit(review *unsent.Review, unit uint64, result *results.Result, onMissing func(unsent.Missing)) *unsent.Lacking {
 	r, rows := &reviewer{notify: onMissing, review: review}, results.NewRows(1)
 	r.add(fmt.Sprint("unit ", unit), result)
 	r.finishUnits(false)

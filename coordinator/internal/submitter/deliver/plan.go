@@ -7,6 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 // Sealing is whether a job is sealed once all its results are here.
@@ -193,3 +194,6 @@ func (o *Options) mayReplaceWithIncomplete(d Description, at Destination, verifi
 	}
 	return !verifies && (o.Partial || o.Overwrite && !o.Replace)
 }
+
+// DefaultDir returns the results folder of a job without -d.
+func DefaultDir(m *manifest.Manifest) string { return m.Name + "-results" }

@@ -16,6 +16,8 @@ type Draft struct {
 	Entries []Entry
 	// Review compares the units' results with the job's folder. It is nil with Options.SkipUnsent.
 	Review *unsent.Review
+	// Adviser has the job's form, and reports to Options.Notify.
+	Adviser *Adviser
 
 	name     string // of the job.yaml in problems
 	line     *Line  // nil for a job.yaml

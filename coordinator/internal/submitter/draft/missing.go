@@ -19,10 +19,8 @@ import (
 const (
 	// sampledUnits is the number of units whose expanded commands are searched.
 	sampledUnits = 1000
-	// maxNoted is the number of missing things that the short note names.
-	maxNoted = 5
-	// MentionedNote introduces the list of a review's mentions, before the job runs.
-	MentionedNote = "not sent, which matters if the units read them: "
+	// MaxNoted is the number of missing things that the short note names.
+	MaxNoted = 5
 )
 
 // findUnsent returns the files of the job's folder and the variables of this process that the units will lack, and sets Review.
@@ -159,9 +157,24 @@ func hasWord(text, word string) bool {
 		regexp.MustCompile(`(^|[^\w/.$-])\$?`+regexp.QuoteMeta(strings.ToValidUTF8(word, "\ufffd"))+`($|[^\w.-])`).MatchString(text)
 }
 
-// DescribeMissing lists the first few things that units lack on one line, and returns those things.
-func DescribeMissing(missing []unsent.Missing) (note string, named []unsent.Missing) {
-	named = missing[:min(len(missing), maxNoted)]
+// DescribeUnsent returns a warning about the things that the units will lack, and a note about the files that they may only write.
+// Each is empty if there are none.
+func (d *Draft) DescribeUnsent() (warning, note string) {
+	certain, mayBeOutputs := d.Missing()
+	return describeMissing("the units will not have ", certain), describeMissing("not sent, which matters if the units read them: ", mayBeOutputs)
+}
+
+// DescribeLacking returns a warning about the files that only the text of a job's scripts names, or "".
+func DescribeLacking(l *unsent.Lacking) string {
+	return describeMissing("the units did not have ", l.Mentioned)
+}
+
+// describeMissing lists the first few things that units lack on one line, after a prefix. It returns "" if there are none.
+func describeMissing(prefix string, missing []unsent.Missing) string {
+	if len(missing) == 0 {
+		return ""
+	}
+	named := missing[:min(len(missing), MaxNoted)]
 	var reasons []string
 	names := map[string][]string{} // by reason
 	for _, m := range named {
@@ -176,5 +189,5 @@ func DescribeMissing(missing []unsent.Missing) (note string, named []unsent.Miss
 	if more := len(missing) - len(named); more > 0 {
 		reasons = append(reasons, fmt.Sprintf("and %d more", more))
 	}
-	return strings.Join(reasons, "; "), named
+	return prefix + strings.Join(reasons, "; ")
 }

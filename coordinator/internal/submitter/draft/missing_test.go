@@ -14,8 +14,7 @@ import (
 func noteFor(t *testing.T, path string) string {
 	t.Helper()
 	missing, mayBeOutputs := prepared(t, Source{Path: path}).Missing()
-	certain, _ := DescribeMissing(missing)
-	mentioned, _ := DescribeMissing(mayBeOutputs)
+	certain, mentioned := describeMissing("", missing), describeMissing("", mayBeOutputs)
 	return strings.TrimSpace(strings.TrimSuffix(certain+" | "+mentioned, "| "))
 }
 

@@ -68,11 +68,12 @@ func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == 
 
 // Prepare checks a job and selects its contents, without reading its input files. Mistakes in the job are manifest.Problems.
 func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
-	d := &Draft{Support: map[string]executor.Support{}, line: source.Line}
+	d := &Draft{Support: map[string]executor.Support{}, line: source.Line, Adviser: NewAdviser(FileForm, o.Notify)}
 	if err := Interruptibly(ctx, func() error { return d.load(ctx, source, &o) }); err != nil {
 		return nil, err
 	}
 	if d.line != nil {
+		d.Adviser.Form = LineForm
 		if err := d.addSoftware(ctx, &o); err != nil {
 			return nil, err
 		}

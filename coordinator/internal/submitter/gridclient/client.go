@@ -115,6 +115,19 @@ func New(o Options) (*Client, error) {
 	return g, nil
 }
 
+// Enrol redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
+func Enrol(ctx context.Context, folder, token string) (*identity.Identity, error) {
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return nil, fmt.Errorf("make the folder for gridctl's login: %w", err)
+	}
+	dir, err := os.OpenRoot(folder)
+	if err != nil {
+		return nil, err
+	}
+	id, _, err := node.Enrol(ctx, dir, token, peer.Submitter, peer.Operator)
+	return id, errors.Join(err, dir.Close())
+}
+
 // Open loads a login, renews its certificate if that is due, and finds a peer that answers.
 func Open(ctx context.Context, o Options) (*Client, error) {
 	g, err := New(o)

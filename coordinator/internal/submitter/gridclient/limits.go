@@ -6,9 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // Limits are a grid's maximums. Those that the coordinator is too old to report are zero.
@@ -76,4 +79,14 @@ func useLegacyLimits(m *manifest.Manifest) (warning string) {
 	}
 	return "the coordinator is too old to report its limits, so each unit gets only " + strings.Join(limits, " and ") +
 		"; set " + strings.Join(keys, " and ") + ", or ask the operator to upgrade it"
+}
+
+// Accounts asks the coordinator for the CPU time of a period, and for its prices.
+func (g *Client) Accounts(ctx context.Context, since, until time.Time) (reply *gridv1.AccountsReply, err error) {
+	err = g.CallCoordinator(ctx, "the account book", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		req := &gridv1.AccountsRequest{SinceMs: since.UnixMilli(), UntilMs: until.UnixMilli()}
+		reply, err = gridv1.NewAccountsClient(conn).List(ctx, req)
+		return err
+	})
+	return reply, err
 }

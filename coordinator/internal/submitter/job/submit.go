@@ -7,7 +7,9 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -109,7 +111,7 @@ func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o Su
 	if o.Announce != nil {
 		o.Announce(sent.Describe(contents))
 	}
-	return &s.Submitted, s.upload(ctx, changed)
+	return &s.Submitted, s.upload(ctx, changed, d.Review)
 }
 
 func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build, error) {
@@ -137,7 +139,7 @@ func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build
 }
 
 // upload submits the units that have to run, and sets Job and Reply.
-func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err error) {
+func (s *submission) upload(ctx context.Context, changed *manifest.Build, review *unsent.Review) (err error) {
 	action, o := "packing small files", s.options
 	if s.group != nil {
 		action = "encrypting the job's files"
@@ -153,6 +155,11 @@ func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err e
 		o.Notify(notice.Warningf("%s", warning))
 	}
 	warnOfOlderAgents(final.Manifest, s.client.Members(), o.Notify)
+	if review != nil { // It is saved first, because the process may be killed at any moment of the upload.
+		if err := results.UserWritten().SaveReview(jobs.Digest(final.ID()), review); err != nil {
+			o.Notify(notice.Infof("%v", err))
+		}
+	}
 	err = o.Upload(final.ID(), final.Manifest, func() (err error) {
 		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
 		return err

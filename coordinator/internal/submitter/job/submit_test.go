@@ -36,7 +36,7 @@ func submitSame(g *gridtest.Grid, client *gridclient.Client) (*job.Submitted, er
 	if err := os.WriteFile(path, []byte("name: same\ncommand: date\nunits: 1"), 0o600); err != nil {
 		return nil, err
 	}
-	file, err := draft.Prepare(g.T.Context(), draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil)})
+	file, err := draft.Prepare(g.T.Context(), draft.Source{Path: path}, draft.Options{Notify: notice.AsText(nil), SkipUnsent: true})
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,10 @@ var ErrRunning = errors.New("another gridctl is delivering it")
 type Claim struct {
 	Record
 	Details
+	// Resumed is set if another process has written the record.
+	Resumed bool
+	// Concluded is set by the holder if resuming would not change the command's result, even if that is an error.
+	Concluded bool
 
 	store Store
 	lock  *flock.Flock
@@ -81,6 +85,7 @@ func (s Store) claim(job jobs.JobID, timeout time.Duration) (*Claim, error) {
 	if err := s.read(job, &c.Record, &c.Details); err != nil {
 		return nil, errors.Join(err, c.Release())
 	}
+	c.Resumed = true
 	return c, nil
 }
 

@@ -145,3 +145,15 @@ func (r *Review) Unsettled(allObserved bool) []Missing {
 		return err == nil && !info.IsDir()
 	})
 }
+
+// Lacking describes the files that a job's units lacked, or may have lacked.
+type Lacking struct {
+	// Observed has the files that units looked for, and Mentioned those that only the text of a script names.
+	Observed, Mentioned []Missing
+	// Untested has the files that a script mentions, if no unit has succeeded. The units may need them once they get further.
+	Untested []Missing
+	// Offered is that of Review.
+	Offered []string
+	// ObservedUnits counts the units that were observed throughout.
+	ObservedUnits uint64
+}
