@@ -2,6 +2,7 @@ package costs
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,5 +61,15 @@ func TestChecks(t *testing.T) {
 				t.Errorf("%q: %v", s, err)
 			}
 		}
+	}
+}
+
+func TestCompare(t *testing.T) {
+	s := Settings{Prices: []Price{{Name: "cloud"}}}
+	if got := s.Compare(Bill{Cost: 2, Elsewhere: []float64{5}}); !slices.Equal(got, []Comparison{{"cloud", 5, 3}}) {
+		t.Errorf("got %+v", got)
+	}
+	if (Settings{}).Compare(Bill{}) == nil {
+		t.Error("without prices, the JSON would have null instead of an empty list")
 	}
 }

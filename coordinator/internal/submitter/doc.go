@@ -1,6 +1,6 @@
 // Package submitter only documents the packages below it, which make up gridctl and the Go client. Imports point down this list:
 //
-//	ctl, serve    flags, the protocol for other languages, and wording; they decide nothing about results
+//	ctl/*, serve  gridctl's commands, the protocol for other languages, and wording; they decide nothing about results
 //	pending       the records from which an interrupted command is resumed
 //	deliver       the sequence of verifying, replacing, exporting, combining and sealing
 //	collect       the loop that moves finished units into a sink

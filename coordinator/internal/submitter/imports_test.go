@@ -2,6 +2,10 @@ package submitter
 
 import (
 	"go/build"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +14,7 @@ import (
 func TestImportRules(t *testing.T) {
 	const records = "idlegrid/agent/peer/records"
 	upper := []string{"ctl", "serve", "deliver", "collect", "job"}
-	for dir, forbidden := range map[string][]string{
+	rules := map[string][]string{
 		"ctl":          {"reuse", records},
 		"serve":        {"reuse", records, "ctl"},
 		"../../client": {"reuse", records, "ctl", "serve"},
@@ -27,17 +31,60 @@ func TestImportRules(t *testing.T) {
 		"warnings":     append([]string{"gridclient", "draft"}, upper...),
 		"offer":        append([]string{"gridclient", "draft"}, upper...),
 		"draft":        append([]string{"gridclient"}, upper...),
-	} {
-		context := build.Default
-		context.UseAllFiles = true // also those of other systems
-		p, err := context.ImportDir(dir, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, path := range p.Imports {
-			if slices.Contains(forbidden, strings.TrimPrefix(path, "idlegrid/coordinator/internal/submitter/")) {
+	}
+	for _, name := range commandPackages(t) {
+		rules["ctl/"+name] = rules["ctl"]
+	}
+	for dir, forbidden := range rules {
+		for _, path := range importDir(t, dir).Imports {
+			if name, _, _ := strings.Cut(strings.TrimPrefix(path, prefix), "/"); slices.Contains(forbidden, name) || slices.Contains(forbidden, path) {
 				t.Errorf("%s imports %s", dir, path)
 			}
 		}
 	}
+}
+
+// The comment of each package below ctl ends with a sentence that names the others which it imports.
+func TestCommandPackagesUseWhatTheirCommentsName(t *testing.T) {
+	all := commandPackages(t)
+	for _, name := range all {
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("ctl", name, "doc.go"), nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, sentence, _ := strings.Cut(strings.Join(strings.Fields(file.Doc.Text()), " "), "It may use ")
+		named, imports := strings.Fields(strings.NewReplacer(",", "", ".", "").Replace(sentence)), importDir(t, "ctl/"+name).Imports
+		for _, other := range all {
+			if isImported := slices.Contains(imports, prefix+"ctl/"+other); isImported != slices.Contains(named, other) {
+				t.Errorf("the comment of %s is wrong about %s (imported: %t)", name, other, isImported)
+			}
+		}
+	}
+}
+
+const prefix = "idlegrid/coordinator/internal/submitter/"
+
+func commandPackages(t *testing.T) (names []string) {
+	t.Helper()
+	entries, err := os.ReadDir("ctl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && e.Name() != "testdata" {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+func importDir(t *testing.T, dir string) *build.Package {
+	t.Helper()
+	context := build.Default
+	context.UseAllFiles = true // also those of other systems
+	p, err := context.ImportDir(dir, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
 }

@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,32 +9,10 @@ import (
 	"idlegrid/agent"
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/record"
 )
-
-func TestParseUnitNumbers(t *testing.T) {
-	for text, want := range map[string][]uint64{
-		"0": {0}, "7-9,3,8": {3, 7, 8, 9}, "3 7": {3, 7}, "010": {10},
-		"": nil, ",": nil, "-1": nil, "3-": nil, "3 - 5": nil, "9-7": nil, "a.csv": nil, "0-1000": nil, "1-9223372036854775807": nil,
-	} {
-		if got, err := parseUnitNumbers([]string{text}); !slices.Equal(got, want) || (err != nil) != (want == nil) {
-			t.Errorf("%q: got %v, %v", text, got, err)
-		}
-	}
-}
-
-func FuzzParseUnitNumbers(f *testing.F) {
-	f.Add("3,7-9")
-	f.Fuzz(func(t *testing.T, text string) {
-		if units, err := parseUnitNumbers([]string{text}); err == nil {
-			if _, err := record.DecodeStop((&record.Stop{Job: jobs.JobID{1}, Units: units}).Encode()); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-}
 
 // submitHanging submits four units, and returns when only unit 2 has run for some minutes.
 func (d *desk) submitHanging(keys ...string) (lessee *gridtest.Machine) {
@@ -59,16 +36,6 @@ func (d *desk) expectStopped(within string) {
 	started := d.grid.Started()
 	if time.Sleep(2 * time.Minute); d.grid.Running() > 0 || d.grid.Started() != started {
 		d.t.Errorf("%d units run, and %d more have started", d.grid.Running(), d.grid.Started()-started)
-	}
-}
-
-func TestLongListOfStoppedUnitsNamesNoOtherCommand(t *testing.T) {
-	var units []uint64
-	for unit := range uint64(25) {
-		units = append(units, 2*unit)
-	}
-	if got := (&unitCancellation{}).describe(units); !strings.HasSuffix(got, " 36, 38, and 5 more") {
-		t.Errorf("got %q", got)
 	}
 }
 
@@ -98,7 +65,13 @@ func TestListAndStopDoNotRevealTheOwner(t *testing.T) {
 	atDesk(t, 1, 3, func(d *desk) {
 		d.submitHanging()
 		expectListed := func(state string, minutes uint64) {
-			var view unitsView
+			var view struct {
+				Unfinished uint64
+				Units      []struct {
+					job.UnfinishedUnit
+					Values map[string]string
+				}
+			}
 			out := d.expect(exitDone, "gridctl status study --units -o json").stdout
 			d.must(json.Unmarshal([]byte(out), &view))
 			if u := view.Units[0]; view.Unfinished != 1 || u.Number != 2 || u.State != state || *u.Seconds != 60*minutes || u.Values["file.stem"] != "1006" {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/client"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/jobs/ledger"
 )
 
@@ -54,7 +55,7 @@ func (c *trial) checkCommandViews(want unitCounts, failed []int) error {
 			for _, f := range got.Failures {
 				units = append(units, f.Unit)
 			}
-			errs = append(errs, differs("the failures of describe", units, failed[:min(len(failed), maxListed)]))
+			errs = append(errs, differs("the failures of describe", units, failed[:min(len(failed), console.MaxListed)]))
 		}
 	}
 	return errors.Join(errs...)

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -30,7 +33,7 @@ func newCompletionCommand() *cobra.Command {
 			"  gridctl completion zsh >\"${fpath[1]}/_gridctl\"\n" +
 			"  gridctl completion fish >~/.config/fish/completions/gridctl.fish\n" +
 			"  gridctl completion powershell | Out-String | Invoke-Expression",
-		Args:      exactly("SHELL"),
+		Args:      cmdline.Exactly("SHELL"),
 		ValidArgs: shells,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root, to := cmd.Root(), cmd.OutOrStdout()
@@ -44,20 +47,20 @@ func newCompletionCommand() *cobra.Command {
 			case "powershell":
 				return root.GenPowerShellCompletionWithDesc(to)
 			}
-			return jobs.Errorf(jobs.Invalid, "no completion for %q: expected %s", clip(args[0]), wording.Either(shells))
+			return jobs.Errorf(jobs.Invalid, "no completion for %q: expected %s", console.Clip(args[0]), wording.Either(shells))
 		},
 	}
 }
 
 // completer completes the arguments that need a login.
 type completer struct {
-	con   *Console
-	login *Login
+	con   *console.Console
+	login *logins.Login
 }
 
 // completeArguments gives every verb completion of the arguments that its Use names.
 func (c completer) completeArguments(root *cobra.Command) {
-	mustComplete(root.RegisterFlagCompletionFunc(contextFlag, c.completeContexts))
+	cmdline.Must(root.RegisterFlagCompletionFunc(contextFlag, c.completeContexts))
 	for _, verb := range commands(root) {
 		switch _, usage, _ := strings.Cut(verb.Use, " "); {
 		case verb.ValidArgsFunction != nil || len(verb.ValidArgs) > 0:
@@ -80,13 +83,6 @@ func commands(c *cobra.Command) []*cobra.Command {
 		all = append(append(all, sub), commands(sub)...)
 	}
 	return all
-}
-
-// mustComplete takes the error of registering a completion, which only a programmer can cause.
-func mustComplete(err error) {
-	if err != nil {
-		panic(err)
-	}
 }
 
 func completeJobFile(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -115,24 +111,7 @@ func (c completer) completeContexts(cmd *cobra.Command, _ []string, _ string) ([
 	if settle(c.con, c.login, cmd) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	names, err := c.login.contextWords()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
-func (login *Login) contextWords() ([]string, error) {
-	l, err := login.openLogins()
-	if err != nil {
-		return nil, err
-	}
-	all, err := l.list()
-	names := make([]string, 0, len(all))
-	for _, v := range all {
-		names = append(names, v.Name+"\t"+strings.Join(v.Coordinators, " "))
-	}
-	return names, err
+	return c.login.Completions(), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completeJobs offers the names of a person's jobs and their IDs. Whatever goes wrong, it offers none: this is
@@ -154,8 +133,9 @@ func (c completer) completeJobs(cmd *cobra.Command, args []string, _ string) ([]
 	}), cobra.ShellCompDirectiveNoFileComp
 }
 
-func jobWords(ctx context.Context, login *Login) (words []string, err error) {
-	g, err := login.openGrid(ctx)
+// jobWords returns the names and IDs of the newest jobs, each with a description.
+func jobWords(ctx context.Context, login *logins.Login) (words []string, err error) {
+	g, err := login.Open(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -170,10 +150,10 @@ func jobWords(ctx context.Context, login *Login) (words []string, err error) {
 		m := j.Manifest
 		about := fmt.Sprintf("%s, %s", wording.Minute(m.Created), program.Count(m.Units, "unit"))
 		if !seen[m.Name] {
-			words = append(words, clean(m.Name)+"\t"+about)
+			words = append(words, console.Clean(m.Name)+"\t"+about)
 		}
 		seen[m.Name] = true
-		words = append(words, j.ID.Short()+"\t"+clean(m.Name)+", "+about)
+		words = append(words, j.ID.Short()+"\t"+console.Clean(m.Name)+", "+about)
 	}
 	return words, nil
 }

@@ -20,6 +20,8 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -202,13 +204,13 @@ func (d *desk) runIn(ctx context.Context, term *terminal, command string) transc
 	}
 	bounded, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	con := &Console{stdin: cmp.Or[io.Reader](term.stdin, strings.NewReader("")), stdout: &term.stdout, stderr: &term.stderr, format: formatTable}
-	login := newLogin(con)
-	login.dial = d.login.Dial
+	con := &console.Console{Stdin: cmp.Or[io.Reader](term.stdin, strings.NewReader("")), Stdout: &term.stdout, Stderr: &term.stderr, Format: console.FormatTable}
+	login := logins.New(con)
+	login.Dial = d.login.Dial
 	root := newRoot(con, login, strings.Fields(args))
 	root.SetArgs(append([]string{"--config", d.login.Login}, strings.Fields(args)...))
 	err := root.ExecuteContext(bounded)
-	con.finish(err)
+	con.Finish(err)
 	r := transcript{command, exitCode(err), term.stdout.text.String(), term.stderr.text.String()}
 	d.t.Logf("$ %s (exit code %d)\n%.300s\n%s", command, r.code, r.stdout, r.stderr)
 	if bounded.Err() != nil && ctx.Err() == nil {

@@ -17,7 +17,11 @@ func BenchmarkEstimateAccuracy(b *testing.B) {
 	} {
 		b.Run(c.example, func(b *testing.B) {
 			b.Chdir("../../../../jobs/examples/" + c.example)
-			run := func(flags string) (v estimateView) {
+			run := func(flags string) (v struct {
+				CPUHours float64 `json:"cpu_hours"`
+				Sampled  uint64  `json:"sampled_units"`
+			},
+			) {
 				var stdout, stderr bytes.Buffer
 				args := append([]string{"estimate", "-o", "json", "--config", b.TempDir()}, strings.Fields(flags)...)
 				if Main(args, strings.NewReader(c.job), &stdout, &stderr) != 0 || json.Unmarshal(stdout.Bytes(), &v) != nil {

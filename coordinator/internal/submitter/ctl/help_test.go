@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
 )
 
 // TestEveryVerbExplainsItself walks over all commands: each says what it does in a line and at length, shows an
@@ -55,6 +58,6 @@ func TestHelpFits(t *testing.T) {
 }
 
 func newTestRoot(out io.Writer) *cobra.Command {
-	con := &Console{stdout: out, stderr: out}
-	return newRoot(con, newLogin(con), nil)
+	con := &console.Console{Stdout: out, Stderr: out}
+	return newRoot(con, logins.New(con), nil)
 }

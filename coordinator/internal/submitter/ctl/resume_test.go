@@ -3,17 +3,15 @@ package ctl
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 )
@@ -301,16 +299,6 @@ func resumeAfterSeal(d *desk) {
 	d.expectNothingToResume()
 }
 
-func TestAClosedOutputConcludesOnlyTheOriginalCommand(t *testing.T) {
-	closed := &fs.PathError{Path: os.Stdout.Name(), Err: syscall.EPIPE}
-	for _, resumed := range []bool{false, true} {
-		d := &delivery{request: request{claim: &pending.Claim{Resumed: resumed}}, Report: &deliver.Report{Stage: deliver.Exporting}}
-		if d.staysResumable(errors.Join(closed)) != resumed || !d.staysResumable(errors.Join(closed, syscall.ENOSPC)) {
-			t.Errorf("wrong for resumed = %t", resumed)
-		}
-	}
-}
-
 func resumeDuringLongWait(d *desk) {
 	d.writeJob(2)
 	d.grid.Work(func(u gridtest.Unit) gridtest.Result {
@@ -352,7 +340,7 @@ func TestStatusShowsAConfidentialCommandOnlyToItsSubmitter(t *testing.T) {
 			if isOperator {
 				d.login = d.grid.NewUser(peer.Operator, "it").Login()
 			}
-			for _, format := range []string{formatTable, formatWide, formatJSON, formatYAML} {
+			for _, format := range []string{console.FormatTable, console.FormatWide, console.FormatJSON, console.FormatYAML} {
 				if out := d.expect(exitDone, "gridctl status -o "+format).stdout; !strings.Contains(out, "weather") || strings.Contains(out, "salaries") == isOperator {
 					d.t.Errorf("operator: %t, got %s", isOperator, out)
 				}

@@ -6,47 +6,45 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/jobs"
 )
 
-const (
-	// configVariable names the folder with the logins, in place of the user's own.
-	configVariable = "GRID_CONFIG"
-
-	configFlag, contextFlag, timeoutFlag = "config", "context", "timeout"
-)
+const configFlag, contextFlag = "config", "context"
 
 // settings are the flags that a variable can stand for. Where a verb has the flag and it is not given, the
 // variable counts; where that is not set or empty, a file or the flag's default.
 func settings() [][2]string {
 	return [][2]string{
-		{configFlag, configVariable},
+		{configFlag, logins.ConfigVariable},
 		{contextFlag, "GRID_CONTEXT"},
-		{outputFlagName, "GRID_OUTPUT"},
-		{timeoutFlag, "GRID_TIMEOUT"},
+		{cmdline.OutputFlagName, "GRID_OUTPUT"},
+		{cmdline.TimeoutFlagName, "GRID_TIMEOUT"},
 	}
 }
 
 // settle sets the verb's flags that were not given from their variables, and checks those of all verbs.
-func settle(con *Console, login *Login, cmd *cobra.Command) error {
-	login.loginFlags = givenLoginFlags(cmd)
-	said := map[string]string{outputFlagName: "-o " + clip(con.format)}
+func settle(con *console.Console, login *logins.Login, cmd *cobra.Command) error {
+	login.Flags = givenLoginFlags(cmd)
+	said := map[string]string{cmdline.OutputFlagName: "-o " + console.Clip(con.Format)}
 	for _, s := range settings() {
 		flag, value := cmd.Flag(s[0]), os.Getenv(s[1])
 		if flag == nil || flag.Changed || value == "" {
 			continue
 		}
-		said[s[0]] = s[1] + "=" + clip(value)
+		said[s[0]] = s[1] + "=" + console.Clip(value)
 		if err := flag.Value.Set(value); err != nil {
 			return jobs.Errorf(jobs.Invalid, "%s: %w", said[s[0]], err)
 		}
 	}
-	if login.context != "" {
-		if err := checkContextName(login.context); err != nil {
+	if login.Context != "" {
+		if err := logins.CheckContextName(login.Context); err != nil {
 			return err
 		}
 	}
-	return checkFormat(cmd, said[outputFlagName], con.format)
+	return cmdline.CheckFormat(cmd, said[cmdline.OutputFlagName], con.Format)
 }
 
 // givenLoginFlags returns the flags that a suggested command must repeat to use the same login, quoted for the shell.

@@ -63,3 +63,21 @@ func TestRemedyNamesAllFilesButNeverTheWholeFolder(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestADraftAdvisesInItsOwnForm(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range strings.Fields("V1 V2 V3 V4 V5 V6") {
+		t.Setenv(name, "1")
+	}
+	d := prepared(t, Source{Path: Stdin, Stdin: strings.NewReader("name: j\nunits: 1\ncommand: [sh, -c, 'echo $V1 $V2 $V3 $V4 $V5 $V6']")})
+	if d.Adviser.Form != FileForm {
+		t.Errorf("a job.yaml has the form %+v", d.Adviser.Form)
+	}
+	for form, want := range map[*Form]string{FileForm: "and 1 more (gridctl validate lists all)", LineForm: "and 1 more (--dry-run lists all)"} {
+		var got []notice.Notice
+		d.Adviser = NewAdviser(form, func(n notice.Notice) { got = append(got, n) })
+		if d.NoteMissing(); !strings.HasSuffix(got[0].Text, want) || !strings.Contains(got[0].Hint, "pass --env V1 --env V2") {
+			t.Errorf("got %q, expected %q", got, want)
+		}
+	}
+}

@@ -12,6 +12,10 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
@@ -83,6 +87,29 @@ func TestNameMeansTheLastJobOfAFastSeries(t *testing.T) {
 		}
 		if took := time.Since(start); took > 15*time.Second {
 			g.T.Errorf("the series took %s of simulated time, which is too slow for this test", took)
+		}
+	})
+}
+
+func TestSubmitSavesTheReviewBeforeTheUpload(t *testing.T) {
+	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {
+		t.Setenv(name, t.TempDir())
+	}
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		source := draft.Source{Path: filepath.Join(g.T.TempDir(), "job.yaml")}
+		check(g, os.WriteFile(source.Path, []byte("name: small\ncommand: date\nunits: 1"), 0o600))
+		file, err := draft.Prepare(g.T.Context(), source, draft.Options{Notify: notice.AsText(nil)})
+		check(g, err)
+		var saved unsent.Review
+		_, err = job.Submit(g.T.Context(), connect(g), file, job.SubmitOptions{
+			Notify: notice.AsText(nil),
+			Upload: func(id jobs.JobID, _ *manifest.Manifest, upload func() error) error {
+				results.UserWritten().LoadReview(jobs.Digest(id), &saved)
+				return upload()
+			},
+		})
+		if check(g, err); saved.Dir != filepath.Dir(source.Path) {
+			g.T.Errorf("the saved review is %+v", saved)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -56,5 +57,22 @@ func TestRunReportsOnlyTheLastAttemptOfTheWantedUnits(t *testing.T) {
 	})
 	if want := map[uint64]ending{1: {ledger.Accepted, 0}, 2: {ledger.Accepted, 1}, 3: {ledger.Failed, 1}}; err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)
+	}
+}
+
+// checkpointingPool saves a checkpoint in each run, until the interval is long enough for the unit.
+type checkpointingPool struct{ results.Pool }
+
+func (checkpointingPool) Run(ctx context.Context, _ *executor.Program, u *executor.Unit) (executor.Result, error) {
+	if u.Interval < 4*time.Second {
+		u.Save(executor.Checkpoint{CPU: u.Interval})
+	}
+	return executor.Result{}, ctx.Err()
+}
+
+func TestInterruptingDoublesTheIntervalUntilTheUnitEnds(t *testing.T) {
+	pool := &Interrupting{Pool: checkpointingPool{}, After: time.Second}
+	if r, err := pool.Run(t.Context(), nil, &executor.Unit{}); err != nil || pool.Stops != 2 || r.Times.CPU != 2*time.Second {
+		t.Errorf("%d stops and %s of CPU time from the last checkpoint: %v", pool.Stops, r.Times.CPU, err)
 	}
 }

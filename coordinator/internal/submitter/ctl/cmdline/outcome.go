@@ -1,0 +1,69 @@
+package cmdline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"idlegrid/jobs"
+)
+
+// TimeoutFlagName is the name of the flag that TimeoutFlag adds.
+const TimeoutFlagName = "timeout"
+
+// TimeoutFlag gives a verb --timeout, which WithTimeout obeys and CheckTimeout checks.
+func TimeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
+	cmd.Flags().DurationVar(timeout, TimeoutFlagName, 0, "end after this time, such as 90s, with exit code 124 (default never)")
+}
+
+// CheckTimeout refuses a negative value of --timeout.
+func CheckTimeout(timeout time.Duration) error {
+	if timeout < 0 {
+		return jobs.Errorf(jobs.Invalid, "--timeout %s: expected more than 0", timeout)
+	}
+	return nil
+}
+
+var errTimeout = errors.New("ended by --timeout")
+
+// IsTimeout reports whether --timeout has caused an error.
+func IsTimeout(err error) bool { return errors.Is(err, errTimeout) }
+
+// WithTimeout ends a verb's context after the value of --timeout; 0 is never.
+func WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if d <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, d, fmt.Errorf("%w after %s", errTimeout, d))
+}
+
+// Within runs a command until its --timeout ends it.
+func Within(ctx context.Context, timeout time.Duration, run func(context.Context) error) error {
+	if err := CheckTimeout(timeout); err != nil {
+		return err
+	}
+	ctx, cancel := WithTimeout(ctx, timeout)
+	defer cancel()
+	return WithCause(ctx, run(ctx))
+}
+
+// WithCause returns why ctx ended in place of what that did to the call under way.
+func WithCause(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	return jobs.WithHint(context.Cause(ctx), "%s", jobs.HintOf(err))
+}
+
+type incompleteError struct{ error }
+
+func (e *incompleteError) Unwrap() error { return e.error }
+
+// Incomplete marks the error of a job, or a unit, that did not get done although nothing went wrong with gridctl.
+func Incomplete(err error) error { return &incompleteError{err} }
+
+// IsIncomplete reports whether an error comes from Incomplete.
+func IsIncomplete(err error) bool { return errors.As(err, new(*incompleteError)) }

@@ -1,0 +1,111 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/jobview"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/jobs"
+)
+
+// NewCancelCommand returns gridctl cancel.
+func NewCancelCommand(con *console.Console, login *logins.Login) *cobra.Command {
+	var yes bool
+	var units []string
+	cmd := &cobra.Command{
+		Use:   "cancel JOB...",
+		Short: "Cancel jobs permanently, or stop single units",
+		Long: "cancel stops jobs permanently, within seconds. Results that were accepted until then can be fetched for an\n" +
+			"hour.\n\n" +
+			"With --unit, only those units stop, and the job continues. They count as failed, keep their output so far, and\n" +
+			"can be retried. gridctl status JOB --units shows their numbers.\n\n" +
+			"On a terminal it asks for confirmation, unless you pass --yes. Without a terminal it cancels running jobs at\n" +
+			"once, but deletes the results of a finished job only with --yes. Operators may cancel any job.",
+		Example: "  gridctl cancel tour --yes\n  gridctl cancel tour --unit 7",
+		Args:    cmdline.SomeJobs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("unit") {
+				return cancelJobs(cmd.Context(), con, login, args, yes)
+			} else if len(args) != 1 {
+				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--unit needs exactly one job"), "separate several units by commas: gridctl cancel JOB --unit 3,7")
+			}
+			numbers, err := parseUnitNumbers(units)
+			if err != nil {
+				return err
+			}
+			ctx := gridclient.WithoutWaking(cmd.Context())
+			return login.WithJobs(ctx, args, func(_ *gridclient.Client, list []*job.Job) error { return cancelUnits(ctx, con, list[0], numbers, yes) })
+		},
+	}
+	cmd.Flags().StringArrayVar(&units, "unit", nil, "stop only the units with these `NUMBERS`, such as 3 or 3,7-9")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	return cmd
+}
+
+func cancelJobs(ctx context.Context, con *console.Console, login *logins.Login, names []string, yes bool) error {
+	return login.WithJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
+		for i, s := range job.Statuses(gridclient.WithoutWaking(ctx), list) {
+			if err := cancelJob(ctx, con, login, list[i:], s.Status, yes); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// cancelJob cancels the first of the remaining jobs. Cancelling a job again reaches the peers that have missed it.
+func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, todo []*job.Job, s gridclient.Status, yes bool) error {
+	name := fmt.Sprintf("job %s (%s)", s.Job.Short(), console.Clean(s.Name))
+	switch s.State {
+	case gridclient.StateSealed:
+		login.MarkEnded(s.Job)
+		con.Infof("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
+		return nil
+	case gridclient.StateExpired:
+		con.Infof("%s expired on %s: nothing of it runs, and there is nothing to cancel", name, console.Until(s.Expires))
+		return nil
+	case gridclient.StateCancelled:
+		con.Infof("%s was cancelled before", name)
+	default:
+		if yes {
+			break
+		}
+		question, no := "cancel %s, %s units accepted?", "%s keeps running"
+		results := s.State == gridclient.StateDone || s.State == gridclient.StateIncomplete // all that is left of it
+		if results {
+			question = "%s is over, %s units accepted: drop its results in an hour?"
+			no = "%s is over: nothing of it runs, and its results are kept until " + console.Until(s.Expires) + "; --yes drops them in an hour"
+		}
+		answer, err := con.Ask(ctx, fmt.Sprintf(question, name, jobview.DoneText(s)), !results)
+		if err != nil {
+			return err
+		}
+		if !answer {
+			con.Infof(no, name)
+			return nil
+		}
+	}
+	t, err := todo[0].Cancel(ctx)
+	if err != nil {
+		var again strings.Builder
+		for _, j := range todo {
+			again.WriteString(" " + j.Selected().ID.Short())
+		}
+		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())
+	}
+	login.MarkEnded(s.Job)
+	if s.State == gridclient.StateCancelled {
+		con.Infof("%s: %s", name, t)
+		return nil
+	}
+	con.Infof("cancelled %s: %s units accepted, %s, and these results can be fetched for an hour", name, jobview.DoneText(s), t)
+	return nil
+}

@@ -1,0 +1,170 @@
+package delivery
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/warnings"
+	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
+)
+
+// exportsText names the files that a one-line job has written, for the end of its last line.
+func (d *delivery) exportsText() string {
+	var written []string
+	if d.TableChanges != nil {
+		written = append(written, d.Options.Table)
+	}
+	if c := d.Collected; c != nil && c.Files > 0 {
+		written = append(written, program.Count(c.Files, "file")+" in the current folder")
+	}
+	if len(written) == 0 {
+		return ""
+	}
+	return ", wrote " + strings.Join(written, " and ")
+}
+
+// showExports reports the table and the collected files.
+func (d *delivery) showExports() {
+	isNamed := d.Options.Temporary && d.Complete() // by exportsText
+	if changes := d.TableChanges; changes != nil {
+		showTableChanges(d.con, *changes)
+		if !d.Options.NoFolder && !isNamed {
+			d.con.Infof("wrote %s", d.Options.Table)
+		}
+	}
+	if d.TableKept {
+		d.con.Infof("%s was not replaced, because these results are not complete", d.Options.Table)
+		if d.isResumed() {
+			d.con.Hint("to get a table anyway, move that file away and run: " + d.continueCommand())
+		}
+	}
+	if c := d.Collected; c != nil {
+		if !isNamed && (c.Files > 0 || !d.Options.Temporary) {
+			d.con.Infof("collected %s in %s", program.Count(c.Files, "file"), d.Options.Collect)
+		}
+		d.showCollected(*c)
+	}
+}
+
+func showTableChanges(con *console.Console, c results.Changes) {
+	if c.DoubtfulHeader != "" {
+		con.Notify(notice.Warningf("the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader).
+			WithHint("if the output has no header, name its columns with --columns a,b"))
+	}
+	if c.WithoutRows > 0 {
+		con.Infof("%s gave no row", program.Count(c.WithoutRows, "unit"))
+	}
+	if c.Escaped > 0 {
+		con.Warnf("added a leading ' to %s that a spreadsheet would run as a formula", program.Count(c.Escaped, "cell"))
+	}
+	if c.Binary > 0 {
+		con.Warnf("replaced bytes that are not UTF-8 text in %s", program.Count(c.Binary, "cell"))
+	}
+	if c.Long > 0 {
+		con.Warnf("a spreadsheet may truncate %s of more than 32,767 characters", program.Count(c.Long, "cell"))
+	}
+	if c.Escaped+c.Binary+c.Long > 0 {
+		con.Hint("a .jsonl table has the exact output")
+	}
+}
+
+func (d *delivery) showCollected(c results.Collected) {
+	dir := d.Options.Collect
+	if c.Removed > 0 {
+		d.con.Infof("removed %s that only the earlier results had from %s", program.Count(c.Removed, "file"), dir)
+	}
+	for _, w := range c.Withheld[:min(len(c.Withheld), console.MaxListed)] {
+		d.con.Infof("not collected: %.200q: %s", w.Path, console.Brief(w.Reason))
+	}
+	if more := len(c.Withheld) - console.MaxListed; more > 0 {
+		d.con.Infof("and %d more", more)
+	}
+	d.showOverwritten(c.Unsent)
+	if len(c.Repeated) > 0 {
+		d.con.Notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
+			program.Count(len(c.Repeated), "file"), c.Repeated[0]).
+			WithHint("if they append to it, print the data instead"))
+	}
+	if len(c.Undeleted) > 0 {
+		d.con.Warnf("the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", program.Count(len(c.Undeleted), "file"), c.Undeleted[0])
+	}
+	if c.Unlisted > 0 {
+		d.con.Warnf("the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
+	}
+	if len(c.Stale) > 0 {
+		d.con.Warnf("%s still has %s from earlier results, such as %.200q", dir, program.Count(len(c.Stale), "file"), c.Stale[0])
+	}
+}
+
+// showOverwritten prints the remedy for a script that reads the files which its results overwrite. explainExport has the other remedy.
+func (d *delivery) showOverwritten(u results.Unsent) {
+	if len(d.Overwritten) == 0 {
+		return
+	}
+	steps, caveat := d.Adviser.RemedyFor(d.Overwritten), fmt.Sprintf(" (%s can then read them)", sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
+	if steps == "" {
+		steps, caveat = "add them to the inputs", " (they look private, and a PC can return any name)"
+	}
+	if u.BackupFolder != "" {
+		steps = "copy them back, " + steps
+	}
+	if d.Draft == nil {
+		steps += d.Adviser.OrInputFlag
+	}
+	hint := fmt.Sprintf("if your script reads, appends to or skips existing files, %s%s, and run it again with --replace", steps, caveat)
+	if warning := warnings.OfUnsent(u, d.Options.Collect); warning.Text != "" {
+		d.con.Notify(warning.WithHint(hint))
+	} else {
+		d.con.Hint(hint)
+	}
+}
+
+// explainExport adds a hint to the error of an export.
+func (d *delivery) explainExport(err error) error {
+	if !errors.Is(err, deliver.ErrWithheld) {
+		if d.job != nil && !d.Options.NoFolder && !d.staysResumable(err) {
+			d.con.Infof("no unit has to run again: the results are in %s, and gridctl results exports them", d.Dir)
+		}
+		return err
+	}
+	withheld := d.Collected.Withheld
+	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", program.Count(len(withheld), "file"), d.Options.Collect, d.Dir)
+	replacing := d.Options
+	replacing.Replace = true
+	var condition string
+	if len(d.Overwritten) > 0 {
+		condition = ", if your script only writes them"
+	}
+	switch {
+	case d.awaitsReplace():
+		return jobs.WithHint(err, "to overwrite the existing files%s: %s --replace", condition, d.continueCommand())
+	case !d.hasReplaceable():
+		return jobs.WithHint(err, "copy the files that you want from there; if units clash, give each one's files their own names")
+	case !d.Complete():
+		return jobs.WithHint(err, "--replace overwrites files only with complete results; gridctl results accepts incomplete ones "+
+			"with --partial and, if the job has verify, --verify=false")
+	case d.job == nil:
+		return jobs.WithHint(err, "pass --replace to overwrite the existing files%s", condition)
+	}
+	return jobs.WithHint(err, "to overwrite the existing files%s: %s", condition, replacing.FetchCommand(d.job))
+}
+
+func (d *delivery) printFollowed(unit uint64, p results.Parameters, r *results.Result) error {
+	stdout, err := r.Data().Stdout.Bytes()
+	if err != nil {
+		return err
+	}
+	if d.con.Format != console.FormatJSON {
+		_, err := d.con.Wrap(d.con.Stdout).Write(stdout)
+		return err
+	}
+	row := results.Row{Unit: unit, Status: r.Status}.WithFailure(r.Failure)
+	return results.WriteJSONLine(d.con.Wrap(d.con.Stdout), row, p, stdout)
+}

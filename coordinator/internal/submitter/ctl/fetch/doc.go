@@ -1,0 +1,3 @@
+// Package fetch has the commands for the results of a submitted job: results, retry and verify.
+// It may use cmdline, console, delivery, jobview, logins, and load for the job.yaml of --combine.
+package fetch

@@ -1,0 +1,182 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
+	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/delivery"
+	"idlegrid/coordinator/internal/submitter/ctl/jobview"
+	"idlegrid/coordinator/internal/submitter/ctl/load"
+	"idlegrid/coordinator/internal/submitter/ctl/logins"
+	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
+)
+
+// NewResultsCommand returns gridctl results.
+func NewResultsCommand(con *console.Console, login *logins.Login) *cobra.Command {
+	var o delivery.Options
+	var seal, verify bool
+	var format string
+	cmd := &cobra.Command{
+		Use:   "results JOB",
+		Short: "Get a job's results from the agents that keep them",
+		Long: "results downloads a job's finished units into a folder. When all are accepted, it runs the combine step and\n" +
+			"prints its output. Running it again downloads only missing units. An incomplete job gives exit code 3.\n\n" +
+			"--follow is --wait, and also prints each unit's standard output as soon as the unit has finished.\n\n" +
+			"--table writes one file instead of a folder, with each unit's parameters beside its standard output or, with\n" +
+			"--rows, beside the rows of its CSV or JSON. --concat prints the units' standard output in order. --collect also\n" +
+			"copies all units' files into one folder. --combine runs the combine step of a corrected job.yaml. With\n" +
+			"--collect, --combine, --follow, --partial or --seal, the results folder is written too.\n\n" +
+			"--seal lets the agents delete the job's files an hour after all results are saved and verified. On a terminal,\n" +
+			"results asks whether to seal.",
+		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n  gridctl results tour --follow\n" +
+			"  gridctl results tour --table tour.csv\n  gridctl results tour --combine tour/job.yaml",
+		Args: cmdline.Exactly("JOB"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Seal, o.SkipVerify, o.Overwrite = delivery.SealingOf(cmd, seal, deliver.SealAsk), !verify, true
+			if len(o.Allow) > 0 && o.Combine == "" {
+				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
+			}
+			o.NoFolder = (o.Table != "" || o.Concat) && !o.NeedsFolder()
+			if err := applyFollow(con, cmd, &o, format); err != nil {
+				return err
+			}
+			return runResults(cmd.Context(), con, login, args[0], o)
+		},
+	}
+	o.AddFlags(cmd)
+	cmd.Flags().BoolVar(&seal, delivery.SealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
+	cmd.Flags().BoolVar(&verify, "verify", true, "if job.yaml has verify: verify the job with --wait, and before replacing files or sealing it")
+	cmd.Flags().BoolVar(&o.Wait, "wait", false, "wait until the job is done")
+	cmd.Flags().BoolVar(&o.Follow, "follow", false, "wait, and print each unit's standard output when it finishes")
+	cmd.Flags().StringVarP(&format, cmdline.OutputFlagName, "o", "", "with --follow: the `FORMAT` json prints one JSON line per unit")
+	cmd.Flags().BoolVar(&o.Concat, "concat", false, "print the standard output of all units instead of writing a folder")
+	cmd.Flags().StringVar(&o.Combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
+	cmdline.AllowFlag(cmd, &o.Allow)
+	return cmd
+}
+
+func runResults(ctx context.Context, con *console.Console, login *logins.Login, name string, o delivery.Options) error {
+	if err := o.Check(); err != nil {
+		return err
+	}
+	return cmdline.Within(ctx, o.Timeout, func(ctx context.Context) error {
+		return login.WithJob(ctx, name, func(j *job.Job) error {
+			if err := j.CheckCurrent(name); err != nil {
+				return err
+			} else if o.Combine != "" {
+				return deliverWithCombine(ctx, con, login, j, o)
+			}
+			return delivery.FromGrid(ctx, con, login, j, delivery.Request{Options: o})
+		})
+	})
+}
+
+// deliverWithCombine loads the job.yaml of --combine before the wait, so that its mistakes show at once.
+func deliverWithCombine(ctx context.Context, con *console.Console, login *logins.Login, j *job.Job, o delivery.Options) error {
+	if err := j.CheckReadable(); err != nil {
+		return err
+	}
+	corrected, err := load.Build(ctx, con, login, load.Source{Source: draft.Source{Path: o.Combine}, Allow: o.Allow}, draft.RunHere)
+	if err != nil {
+		return err
+	}
+	combiner := deliver.CombineLocal(corrected.Build, corrected.Plan)
+	if combiner == nil {
+		return jobs.Errorf(jobs.Invalid, "--combine: %s has no combine step", o.Combine)
+	}
+	return delivery.FromGrid(ctx, con, login, j, delivery.Request{Options: o, Combiner: combiner, Adviser: corrected.Adviser})
+}
+
+// applyFollow checks --follow and its -o, and sets what they imply. Without --follow, GRID_OUTPUT has no effect on results.
+func applyFollow(con *console.Console, cmd *cobra.Command, o *delivery.Options, format string) error {
+	explicit := cmd.Flags().Changed(cmdline.OutputFlagName)
+	switch {
+	case !o.Follow && explicit:
+		return jobs.Errorf(jobs.Invalid, "-o goes with --follow")
+	case !o.Follow:
+		return nil
+	case o.Concat:
+		return jobs.Errorf(jobs.Invalid, "--follow and --concat exclude each other: one prints in order of completion, the other in unit order")
+	case !o.Wait && cmd.Flags().Changed("wait"):
+		return jobs.Errorf(jobs.Invalid, "--follow always waits, so it does not go with --wait=false")
+	case format == console.FormatJSON:
+		con.Format, o.FollowJSON = console.FormatJSON, true
+	case explicit:
+		return jobs.Errorf(jobs.Invalid, "-o %s: expected json", console.Clip(format))
+	}
+	o.Wait = true
+	return nil
+}
+
+// NewRetryCommand returns gridctl retry.
+func NewRetryCommand(con *console.Console, login *logins.Login) *cobra.Command {
+	var o delivery.Options
+	var limits job.Limits
+	var seal bool
+	cmd := &cobra.Command{
+		Use:   "retry JOB",
+		Short: "Rerun the failed units of a job",
+		Long: "retry runs the failed units of a job again, with the same program, files, parameters and random seeds, and\n" +
+			"optionally with more memory or time. They run as a job named NAME-retry, whose ID is printed. Their results\n" +
+			"belong to the original job: gridctl results JOB, or --wait, adds them to its results folder.",
+		Example: "  gridctl retry tour --wait\n  gridctl retry tour --memory 2GiB --unit-timeout 3h",
+		Args:    cmdline.Exactly("JOB"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Seal = delivery.SealingOf(cmd, seal, deliver.SealSoon)
+			if !o.Wait && cmd.Flags().Changed(cmdline.TimeoutFlagName) {
+				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--timeout limits how long --wait waits"), "--unit-timeout gives the units more time")
+			}
+			if err := cmp.Or(o.CheckWaitFlags(cmd), o.Check()); err != nil {
+				return err
+			}
+			return cmdline.Within(cmd.Context(), o.Timeout, func(ctx context.Context) error {
+				return login.WithJob(ctx, args[0], func(j *job.Job) error { return runRetry(ctx, con, login, j, limits, o) })
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.Func("memory", "memory limit of each unit, a `SIZE` such as 2GiB (default: as before)", func(text string) (err error) {
+		limits.Memory, err = manifest.ParseMemory(text)
+		return err
+	})
+	f.DurationVar(&limits.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default: as before)")
+	f.BoolVar(&o.Wait, "wait", false, "follow the job and get its results")
+	f.BoolVar(&seal, delivery.SealFlag, true, "with --wait: seal the job when all its results are here")
+	o.AddFlags(cmd)
+	return cmd
+}
+
+func runRetry(ctx context.Context, con *console.Console, login *logins.Login, j *job.Job, limits job.Limits, o delivery.Options) error {
+	retries, err := j.Retry(ctx, limits)
+	for _, r := range retries {
+		m := r.Manifest
+		con.Infof("submitted %s: %s, each with %s and %s", m.Name, program.Count(m.Units, "failed unit"), jobview.MemoryLimitText(m), m.Timeout)
+		err = errors.Join(err, con.Show(delivery.SubmittedData(r.ID, m)))
+	}
+	if err != nil {
+		return err
+	}
+	if len(retries) == 0 {
+		con.Infof("job %s has no failed units to retry", j.ID().Short())
+	}
+	if open := j.Client().Status(ctx, j.Selected()).Open; open > 0 {
+		con.Notify(notice.Infof("job %s also has %s with the original limits", j.ID().Short(), program.Count(open, "unfinished unit")).
+			WithHint("to change those, submit the job again"))
+	}
+	if o.Wait {
+		return delivery.FromGrid(ctx, con, login, j, delivery.Request{Options: o})
+	}
+	con.Hint(o.FetchCommand(j))
+	return nil
+}

@@ -1,0 +1,3 @@
+// Package watch has the commands that only read jobs: status, describe, watch, top, wait, why and logs.
+// It may use cmdline, console, jobview and logins.
+package watch
