@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -95,7 +96,8 @@ func TestSubmitSavesTheReviewBeforeTheUpload(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {
 		t.Setenv(name, t.TempDir())
 	}
-	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+	synctest.Test(t, func(t *testing.T) { // gridtest.Run is parallel, which t.Setenv forbids.
+		g := gridtest.NewSeeded(t, 1)
 		source := draft.Source{Path: filepath.Join(g.T.TempDir(), "job.yaml")}
 		check(g, os.WriteFile(source.Path, []byte("name: small\ncommand: date\nunits: 1"), 0o600))
 		file, err := draft.Prepare(g.T.Context(), source, draft.Options{Notify: notice.AsText(nil)})
