@@ -59,12 +59,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	notify := func(n notice.Notice) {
-		if o.Notify != nil && n.Text != "" {
-			o.Notify(n.String())
-		}
-	}
-	return &Client{grid: g, notify: notify, allow: o.Allow, answers: offer.AnswersOf(o.Login)}, nil
+	return &Client{grid: g, notify: notice.AsText(o.Notify), allow: o.Allow, answers: offer.AnswersOf(o.Login)}, nil
 }
 
 // Close closes the connections and deletes temporary files. Jobs keep running.

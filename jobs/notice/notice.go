@@ -3,9 +3,7 @@
 // This package is not part of the stable API.
 package notice
 
-import (
-	"fmt"
-)
+import "fmt"
 
 // Kind classifies a notice. Its values are the levels in the protocol of gridctl serve.
 type Kind string
@@ -63,10 +61,10 @@ func (n Notice) String() string {
 	return text
 }
 
-// AsText adapts a callback that takes formatted messages. If that is nil, the notices are discarded.
+// AsText adapts a callback that takes formatted messages. It discards empty notices, and all of them if the callback is nil.
 func AsText(receive func(message string)) func(Notice) {
 	return func(n Notice) {
-		if receive != nil {
+		if receive != nil && n.Text != "" {
 			receive(n.String())
 		}
 	}

@@ -9,6 +9,7 @@ func TestFormat(t *testing.T) {
 		"solving":                           Progressf("solving"),
 		"held\nhint: release it":            Infof("held").WithHint("release it"),
 		"wrote job.lock":                    Detailf("wrote job.lock"),
+		"":                                  Warningf(""),
 	} {
 		var got string
 		AsText(nil)(n)

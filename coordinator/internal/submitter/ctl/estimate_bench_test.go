@@ -24,7 +24,7 @@ func BenchmarkEstimateAccuracy(b *testing.B) {
 			) {
 				var stdout, stderr bytes.Buffer
 				args := append([]string{"estimate", "-o", "json", "--config", b.TempDir()}, strings.Fields(flags)...)
-				if Main(args, strings.NewReader(c.job), &stdout, &stderr) != 0 || json.Unmarshal(stdout.Bytes(), &v) != nil {
+				if Main(args, strings.NewReader(c.job), &stdout, &stderr) != 0 || json.Unmarshal(stdout.Bytes(), &v) != nil || v.CPUHours == 0 || v.Sampled == 0 {
 					b.Fatal(stderr.String())
 				}
 				return v

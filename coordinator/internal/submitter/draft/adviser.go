@@ -9,8 +9,42 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs/notice"
+)
+
+// Form is the way in which the user has written a job. It has the advice that differs between a job.yaml and a Line.
+type Form struct {
+	// Caller selects the remedies of package warnings.
+	Caller warnings.Caller
+	// AcceptExitCode1 is the change that makes exit code 1 a success.
+	AcceptExitCode1 string
+	// OrInputFlag follows the advice to add inputs if the job is not at hand, because it may then have had the other form.
+	OrInputFlag string
+	// SupplyCommand is the remedy for a command that no PC has.
+	SupplyCommand string
+	// KeyNote follows a hint that names a key of job.yaml.
+	KeyNote string
+
+	listAll                 string // the command or flag that lists all missing things
+	sendInput, createFolder string
+	inputFlag               string // "" if the keys inputs and folders can be used
+}
+
+// The forms.
+var (
+	FileForm = &Form{
+		Caller: warnings.JobFile, AcceptExitCode1: "add success_codes: [0, 1] to job.yaml", OrInputFlag: " or pass them with --input",
+		listAll: "gridctl validate", sendInput: "add it to inputs", createFolder: "add it to folders",
+		SupplyCommand: "check its spelling, or add its conda package to packages in job.yaml, or put the program into the job's " +
+			"folder, and submit the job again",
+	}
+	LineForm = &Form{
+		Caller: warnings.OneLine, AcceptExitCode1: "pass --success-codes 0,1", KeyNote: " (--save writes a job.yaml)",
+		listAll: "--dry-run", sendInput: "send it with --input", createFolder: "make your program create it", inputFlag: "--input",
+		SupplyCommand: "check its spelling, or supply it with -p PACKAGE, or put the program into the current folder",
+	}
 )
 
 // unsendable has the advice for the kinds of missing things for which gridctl offers no flag or key.
@@ -25,13 +59,12 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
-const nameEachFile = "name each file that they read as an input"
-
 const (
 	// maxObserved bounds the warnings about files that observed units lacked.
 	maxObserved = 8
 	// maxRemedies bounds the names in a hint. A list of commands may mention thousands.
-	maxRemedies = 100
+	maxRemedies  = 100
+	nameEachFile = "name each file that they read as an input"
 )
 
 // Adviser reports the files and variables that a job's units lack, and how to send them. It prints each remedy once.
@@ -130,8 +163,8 @@ func (a *Adviser) FailureHint(advice Advice) string {
 		return ""
 	}
 	text := advice.Cause + ": " + a.sendInput
-	if advice.Folder != "" {
-		text += a.orCreateFolder(advice.Folder)
+	if advice.Folder != "" && a.inputFlag == "" {
+		text += fmt.Sprintf(", or add %q to folders if units only write there", advice.Folder)
 	}
 	others := slices.DeleteFunc(slices.Clone(a.untested), func(m unsent.Missing) bool { return m.Name == advice.Input || a.isAdvised(m) })
 	if remedy := a.RemedyFor(others); remedy != "" {

@@ -129,8 +129,11 @@ func (d *Draft) reviewSoftware(ctx context.Context, o *Options) error {
 	return software.Review(ctx, d.Spec, options)
 }
 
-// SoftwareRemedy returns the packages to add to a job whose units have missed a program or some R packages, or "".
+// SoftwareRemedy returns the packages to add to a job whose units have missed a program or some R packages, or "". d may be nil.
 func (d *Draft) SoftwareRemedy(ctx context.Context, rPackages []string) string {
+	if d == nil {
+		return ""
+	}
 	spec := d.Spec
 	if d.software.before != nil { // -p replaces the chosen packages, so it must repeat them.
 		spec = d.software.before

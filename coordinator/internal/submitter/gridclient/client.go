@@ -118,7 +118,7 @@ func New(o Options) (*Client, error) {
 // Enrol redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
 func Enrol(ctx context.Context, folder, token string) (*identity.Identity, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder for gridctl's login: %w", err)
+		return nil, err
 	}
 	dir, err := os.OpenRoot(folder)
 	if err != nil {

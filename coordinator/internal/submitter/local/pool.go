@@ -56,8 +56,8 @@ func CacheDir() (dir string, cleanup func() error, err error) {
 // Platform returns this machine's platform, as reports name it.
 func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 
-// Interrupting is a pool that stops a unit at a checkpoint and lets it go on from there in a new process, as other machines
-// would: the first time after a while, then after twice as long and so on, so that each unit ends.
+// Interrupting is a pool that stops a unit at a checkpoint and resumes it in a new process, as another machine would. The time
+// until a stop starts at After and doubles, so that every unit ends.
 type Interrupting struct {
 	results.Pool
 	After time.Duration

@@ -13,7 +13,7 @@ import (
 	"idlegrid/jobs"
 )
 
-// Exactly is cobra.ExactArgs with an error for people; usage is such as "job.yaml".
+// Exactly is cobra.ExactArgs with a hint. usage names the arguments, such as "job.yaml".
 func Exactly(usage string) cobra.PositionalArgs {
 	want := len(strings.Fields(usage))
 	return func(cmd *cobra.Command, args []string) error {
@@ -42,7 +42,7 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 		"%s --help has an example", cmd.CommandPath())
 }
 
-// SomeJobs wants one job at least.
+// SomeJobs requires at least one job.
 func SomeJobs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return nil
@@ -50,7 +50,7 @@ func SomeJobs(cmd *cobra.Command, args []string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: expected at least one job", cmd.CommandPath()), "%s JOB...", cmd.CommandPath())
 }
 
-// KnownCommand refuses a first argument of a command of commands that is none of them.
+// KnownCommand refuses a first argument that names no subcommand.
 func KnownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func KnownCommand(cmd *cobra.Command, args []string) error {
 	return jobs.WithHint(err, "%s --help lists the commands", cmd.CommandPath())
 }
 
-// FlagError is what a wrong flag becomes. After an unknown verb no flag is known, and the verb is to blame.
+// FlagError explains a wrong flag, or the unknown command that precedes it.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); !cmd.HasParent() && len(args) > 0 {
 		return KnownCommand(cmd, args)
@@ -84,7 +84,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	return jobs.WithHint(wrong, "%s --help lists the flags", cmd.CommandPath())
 }
 
-// Must takes the error of registering a completion, which only a programmer can cause.
+// Must panics after an error in registering a completion, which is a programming mistake.
 func Must(err error) {
 	if err != nil {
 		panic(err)
@@ -94,7 +94,7 @@ func Must(err error) {
 // OutputFlagName is the long name of -o.
 const OutputFlagName = "output"
 
-// OutputFlag gives a verb -o, with more formats than all have. The verb then writes its data by show.
+// OutputFlag adds -o, with the common formats and any more. The command then prints its data with Console.Show.
 func OutputFlag(cmd *cobra.Command, format *string, more ...string) {
 	cmd.Annotations = map[string]string{OutputFlagName: strings.Join(more, " ")}
 	cmd.Flags().StringVarP(format, OutputFlagName, "o", console.FormatTable, "`FORMAT` of the data: "+wording.Either(formatsOf(cmd)))
@@ -102,18 +102,18 @@ func OutputFlag(cmd *cobra.Command, format *string, more ...string) {
 	Must(cmd.RegisterFlagCompletionFunc(OutputFlagName, complete))
 }
 
-// formatsOf returns the formats of a verb.
+// formatsOf returns the formats of a command.
 func formatsOf(cmd *cobra.Command) []string {
 	common := []string{console.FormatTable, console.FormatWide, console.FormatJSON, console.FormatYAML, console.FormatName}
 	return append(common, strings.Fields(cmd.Annotations[OutputFlagName])...)
 }
 
-// CheckFormat refuses a format that a verb does not have; said is how the person asked for it.
-func CheckFormat(cmd *cobra.Command, said, format string) error {
+// CheckFormat refuses a format that a command does not have. source is the flag or variable that asked for it.
+func CheckFormat(cmd *cobra.Command, source, format string) error {
 	if slices.Contains(formatsOf(cmd), format) {
 		return nil
 	}
-	return jobs.Errorf(jobs.Invalid, "%s: expected %s", said, wording.Either(formatsOf(cmd)))
+	return jobs.Errorf(jobs.Invalid, "%s: expected %s", source, wording.Either(formatsOf(cmd)))
 }
 
 // AllowFlag lets the submitter name folders into which a job's links may lead.

@@ -14,7 +14,7 @@ import (
 // TimeoutFlagName is the name of the flag that TimeoutFlag adds.
 const TimeoutFlagName = "timeout"
 
-// TimeoutFlag gives a verb --timeout, which WithTimeout obeys and CheckTimeout checks.
+// TimeoutFlag adds --timeout; see Within.
 func TimeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
 	cmd.Flags().DurationVar(timeout, TimeoutFlagName, 0, "end after this time, such as 90s, with exit code 124 (default never)")
 }
@@ -32,7 +32,7 @@ var errTimeout = errors.New("ended by --timeout")
 // IsTimeout reports whether --timeout has caused an error.
 func IsTimeout(err error) bool { return errors.Is(err, errTimeout) }
 
-// WithTimeout ends a verb's context after the value of --timeout; 0 is never.
+// WithTimeout returns a context that ends after the value of --timeout, or never if that is 0.
 func WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if d <= 0 {
 		return ctx, func() {}
@@ -50,7 +50,7 @@ func Within(ctx context.Context, timeout time.Duration, run func(context.Context
 	return WithCause(ctx, run(ctx))
 }
 
-// WithCause returns why ctx ended in place of what that did to the call under way.
+// WithCause replaces an error by the reason why ctx has ended, if it has. The hint stays.
 func WithCause(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err

@@ -1,3 +1,3 @@
 // Package console prints gridctl's data, messages and progress, and asks its questions. It uses only the standard streams and the
-// terminal, and knows no command, login or job.
+// terminal, and never reaches the grid or a login.
 package console

@@ -21,19 +21,19 @@ const (
 	FormatJSON  = "json"
 	FormatYAML  = "yaml"
 	FormatName  = "name"
-	FormatCSV   = "csv" // of few verbs
+	FormatCSV   = "csv" // of few commands
 )
 
 // IsDocument reports whether standard output is one document for a program, to which nothing may be added.
 func (con *Console) IsDocument() bool { return con.Format != FormatTable && con.Format != FormatWide }
 
-// Data is what a verb shows: one thing, as each format has it.
+// Data is the output of a command, in all of its formats.
 type Data struct {
 	Value  any        // of json and yaml; both use the names in its json tags
 	Rows   [][]string // of wide; of table the first columns
 	Narrow int        // how many columns a table has; 0: all
-	Names  []string   // of name: IDs, or what else a verb's argument would be
-	CSV    [][]string // of csv, where a verb has it
+	Names  []string   // of name: IDs, or other words that a command takes as arguments
+	CSV    [][]string // of csv, if the command has it
 
 	Sections []Section // of table and wide, in place of rows
 }

@@ -34,7 +34,7 @@ type Progress struct {
 
 // ProgressState is how far a job is.
 type ProgressState struct {
-	Done, Failed, Total uint64 // done includes failed
+	Done, Failed, Total uint64 // Done includes Failed
 	Workers             int
 	Running             uint64 // see pace.Progress
 	Held                bool
@@ -67,7 +67,7 @@ func (p *Progress) Update(s ProgressState) {
 	p.state = s
 }
 
-// First says what is done before the first unit, until the next Update: a large program takes a while to compile.
+// First names the work before the first unit, such as compiling. It is shown until the next Update.
 func (p *Progress) First(what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

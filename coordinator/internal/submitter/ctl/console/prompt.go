@@ -130,7 +130,7 @@ func (con *Console) AskSecret(ctx context.Context, prompt string) (_ string, err
 // nextInputLine returns a line of standard input without its line ending, or a byte-order mark as PowerShell adds it. At the end of
 // the input, the line is empty.
 func (con *Console) nextInputLine() (string, error) {
-	lines := bufio.NewReader(con.Stdin) // It returns con.stdin itself from the second call on.
+	lines := bufio.NewReader(con.Stdin) // It returns con.Stdin itself from the second call on.
 	con.Stdin = lines
 	line, err := lines.ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {

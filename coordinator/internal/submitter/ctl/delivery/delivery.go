@@ -36,8 +36,8 @@ type Request struct {
 	Draft    *draft.Draft     // if this command has read the job
 	Adviser  *draft.Adviser   // for a job without a draft; by default one for a job.yaml
 	Claim    *pending.Claim   // if the command can be resumed
-	// FailureHint returns the hint for a unit that has failed on this machine.
-	FailureHint func(unit uint64) string
+	// RerunHint returns the command that reruns a unit which has failed on this machine.
+	RerunHint func(unit uint64) string
 }
 
 // delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
@@ -97,7 +97,7 @@ func FromGrid(ctx context.Context, con *console.Console, login *logins.Login, j 
 	return err
 }
 
-// jobview.WaitOptions configures the display of the wait. stop ends that wait.
+// waitOptions configures the display of the wait. stop ends that wait.
 func (d *delivery) waitOptions(stop context.CancelCauseFunc) jobview.WaitOptions {
 	o := jobview.WaitOptions{Downloads: &d.job.Client().Downloads, Quiet: d.Options.Follow, KeyNote: d.Adviser.KeyNote}
 	if d.Claim != nil {

@@ -72,7 +72,7 @@ func TestMissingUnits(t *testing.T) {
 func TestNobodyToAskForResults(t *testing.T) {
 	j := jobWithoutPeers(storetest.New(t), 1)
 	err := FromGrid(t.Context(), &console.Console{Stderr: t.Output()}, nil, j, Request{Options: Options{Options: deliver.Options{Dir: "my results"}}})
-	if again := "fetch the missing results with: gridctl results " + j.ID().Short() + ` --wait -d "my results"`; jobs.KindOf(err) == jobs.Invalid || cmdline.IsIncomplete(err) || jobs.HintOf(err) != again {
+	if again := "fetch the missing results with: gridctl results " + j.ID().Short() + ` --wait -d "my results"`; jobs.KindOf(err) == jobs.Invalid || cmdline.IsIncomplete(err) || cmdline.IsTimeout(err) || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
 }

@@ -1,4 +1,5 @@
-// Package delivery prints the messages and hints for package deliver, which makes all decisions about results. It has no commands,
-// and neither reads nor submits a job. It seals jobs, has them verified, and cancels a one-line job whose command no PC has.
+// Package delivery runs package deliver for a command, and prints its messages and hints. It also writes the file of --joblog, seals
+// the job, and decides whether the command stays resumable; End then deletes its record and its temporary folder. It cancels a one-line
+// job whose command no PC has. It reads no job.yaml, and submits only the checks of a verification.
 // It may use cmdline, console, jobview and logins.
 package delivery

@@ -65,9 +65,11 @@ func (r *Replay) isNewError(stderr []byte) bool {
 	return isNew
 }
 
-// StartLog checks the file of --joblog before any unit runs.
+// StartLog checks the file of --joblog, if there is one, before any unit runs.
 func (r *Replay) StartLog(path string, replace bool) error {
-	if _, err := os.Lstat(path); err == nil && !replace {
+	if path == "" {
+		return nil
+	} else if _, err := os.Lstat(path); err == nil && !replace {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "--joblog: %s exists", path), "choose another name, or pass --replace to overwrite it")
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err != nil || strings.HasPrefix(path, "+") {

@@ -80,7 +80,7 @@ func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
 // End ends a command whose delivery has returned err, and returns the error for the user. claim may be nil. A temporary
 // results folder is deleted if everything in it was delivered.
 func End(con *console.Console, login *logins.Login, claim *pending.Claim, o *Options, err error) error {
-	if !o.Temporary {
+	if o.Replay == nil {
 		return endWait(con, login, claim, err)
 	}
 	if err = endWait(con, login, claim, errors.Join(err, o.Replay.saveLog(&o.Options))); err == nil {

@@ -3,15 +3,19 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -99,7 +103,7 @@ func (d *delivery) showUnits(ctx context.Context) error {
 		return cmdline.Incomplete(d.explainMissing(ctx, t, place))
 	case d.Options.Temporary:
 		place = d.exportsText()
-	case d.FailureHint != nil: // A local run has named its folder at the start.
+	case d.RerunHint != nil: // A local run has named its folder at the start.
 		place = ""
 	}
 	d.con.Infof("%s accepted%s", program.Count(d.Rows.Len(), "unit"), place)
@@ -114,10 +118,10 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 			place = ""
 		}
 		err := jobs.Errorf(jobs.Internal, "%d of %s failed%s", t.failed+t.open, units, place)
-		if t.stale > 0 || d.FailureHint == nil {
+		if t.stale > 0 || d.RerunHint == nil {
 			return jobs.WithHint(err, resubmit)
 		}
-		return jobs.WithHint(err, "%s", d.FailureHint(t.firstMissing))
+		return jobs.WithHint(err, "%s", d.RerunHint(t.firstMissing))
 	}
 	d.con.Infof("%d of %s accepted%s", t.accepted(), units, place)
 	id, ended := d.job.ID().Short(), d.job.Ended()
@@ -197,4 +201,61 @@ func showGroups(con *console.Console, all unitGroups, index string) {
 	if all.unlisted > 0 {
 		con.Infof("and %d more: see %s", all.unlisted, index)
 	}
+}
+
+// showUnitWarnings prints the warnings about the delivered units.
+func (d *delivery) showUnitWarnings(ctx context.Context) {
+	remedy := func(packages []string) string { return d.Draft.SoftwareRemedy(ctx, packages) }
+	jobview.ShowWarnings(d.con, warnings.Job{Caller: d.Adviser.Caller, Reuses: d.manifest.Reuses(), RemedyForR: remedy}.OfUnits(d.Notices, d.Rows))
+}
+
+// hintAtUnobserved is for units that succeed although they lack files. Sending only the named files could leave other results wrong.
+func (d *delivery) hintAtUnobserved() {
+	l, isAccepted := d.Lacking, func(r results.Row) bool { return r.Status == ledger.Accepted }
+	if l != nil && len(l.Observed) > 0 && l.ObservedUnits < d.Rows.Len() && d.Rows.Any(isAccepted) {
+		d.con.Hint(fmt.Sprintf("only %d of %s were observed to their end, and the others may lack similar files", l.ObservedUnits, program.Count(d.Rows.Len(), "unit")))
+	}
+}
+
+// hintAtSuccessCodes prints a hint if units have failed with a quiet exit, as grep does without a match. It reports whether that is
+// true of all failed units, so that a retry would be useless.
+func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
+	marked := jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}
+	unmarked := jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}
+	// Local runs and older agents do not mark quiet exits, so the first failed unit's standard error stands for all.
+	firstIsQuiet := !d.Options.NoFolder && len(d.FailureTail) == 0
+	quiet, others := 0, 0
+	for row := range d.Rows.All() {
+		switch {
+		case row.Status != ledger.Failed:
+		case row.Failure == marked, row.Failure == unmarked && firstIsQuiet:
+			quiet++
+		default:
+			firstIsQuiet = firstIsQuiet && quiet > 0
+			others++
+		}
+	}
+	if quiet == 0 {
+		return false
+	}
+	d.con.Hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + d.Adviser.AcceptExitCode1)
+	return others == 0
+}
+
+// missingCommandError ends the wait for a job whose command no PC has.
+type missingCommandError struct{ reason string }
+
+func (e *missingCommandError) Error() string { return e.reason }
+
+// cancelForMissingCommand ends a job whose command no PC has, and deletes its temporary folder.
+func (d *delivery) cancelForMissingCommand(ctx context.Context, missing *missingCommandError) error {
+	id := d.job.ID().Short()
+	if _, err := d.job.Cancel(ctx); err != nil {
+		return jobs.WithHint(fmt.Errorf("%w; cancel job %s: %w", missing, id, err), "try again: gridctl cancel %s", id)
+	}
+	d.con.Infof("cancelled job %s", id)
+	if d.Claim != nil {
+		d.Claim.Concluded = true
+	}
+	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.Options.Dir)), "%s", cmp.Or(d.Draft.SoftwareRemedy(ctx, nil), d.Adviser.SupplyCommand))
 }

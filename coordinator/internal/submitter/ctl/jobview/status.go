@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -19,21 +19,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-// KeptUntilExpiry reports whether the agents keep the results until the job expires. Those of a job that was sealed or
-// cancelled they forget an hour later, and nobody knows when that was.
-func KeptUntilExpiry(s gridclient.Status) bool {
-	return s.State != gridclient.StateSealed && s.State != gridclient.StateCancelled
-}
-
-// KeptText returns a job's cell in the column KEPT UNTIL.
-func KeptText(s gridclient.Status) string {
-	if !KeptUntilExpiry(s) {
-		return "-"
-	}
-	return console.Until(s.Expires)
-}
-
-// DoneText returns such as "37/200". How far a job was that ended before its time, its stewards no longer say.
+// DoneText returns such as "37/200". The first count is unknown for a job that has ended early.
 func DoneText(s gridclient.Status) string {
 	done := fmt.Sprint(s.Accepted)
 	switch {
@@ -42,29 +28,6 @@ func DoneText(s gridclient.Status) string {
 		done = "-"
 	}
 	return fmt.Sprintf("%s/%d", done, s.Units)
-}
-
-// Sentence says what a job has come to, such as "(tour): 12 units accepted, results kept until 2027-01-31".
-func Sentence(s gridclient.Status) string {
-	text := "(" + console.Clean(s.Name) + "): "
-	switch s.State {
-	case gridclient.StateCancelled:
-		return text + "cancelled"
-	case gridclient.StateExpired:
-		return text + "expired on " + console.Until(s.Expires)
-	case gridclient.StateSealed:
-		return text + "sealed, its results were fetched"
-	case gridclient.StateUnknown:
-		return text + "no steward answers"
-	case gridclient.StateDone:
-		text += program.Count(s.Units, "unit") + " accepted"
-	default:
-		text += DoneText(s) + " units accepted"
-	}
-	if s.Failed > 0 {
-		text += ", " + program.Count(s.Failed, "unit") + " failed"
-	}
-	return text + ", results kept until " + console.Until(s.Expires)
 }
 
 // WaitReason explains a job that is held or waiting. It is empty for any other.
@@ -85,7 +48,7 @@ func WaitReason(s gridclient.Status) notice.Notice {
 	case s.Undecided.Waits:
 		return waiting.WithHint("gridctl why " + id + " prints the error and the unit's output")
 	case s.CommandMissing:
-		return waiting.WithHint(MissingCommandHint)
+		return waiting.WithHint(draft.FileForm.SupplyCommand)
 	case s.FinishedOffline():
 		return notice.Infof("%s: %s", subject, s.Waiting).WithHint(gridclient.OfflineRemedy)
 	case s.Preparing:
@@ -105,10 +68,6 @@ func NoteOffline(con *console.Console, offline why.Offline) {
 		con.Infof("%s", note)
 	}
 }
-
-// MissingCommandHint is the remedy for a job.yaml whose command no PC has.
-const MissingCommandHint = "check its spelling, or add its conda package to packages in job.yaml, or put the program into the job's " +
-	"folder, and submit the job again"
 
 // valuesTimeout limits how long a notice waits for the job's parameters.
 const valuesTimeout = 10 * time.Second

@@ -34,20 +34,18 @@ func NewValidateCommand(con *console.Console, login *logins.Login) *cobra.Comman
 		Long: "validate lists every mistake in a job.yaml with its line. For a valid job it solves the packages, and shows\n" +
 			"the settings, the first commands, and the files that would be sent. -o wide lists every file with its reason.",
 		Example: "  gridctl validate tour/job.yaml\n  generate-job | gridctl validate -f -",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return runValidate(cmd.Context(), con, login, source) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			job, err := checkJob(cmd.Context(), con, login, source)
+			if err != nil {
+				return err
+			}
+			v := newJobView(con, job)
+			return con.Show(console.Data{Value: v, Rows: v.rows(con.Format == console.FormatWide), Names: []string{v.Name}})
+		},
 	}
 	source.AddFileFlags(cmd)
 	cmdline.OutputFlag(cmd, &con.Format)
 	return cmd
-}
-
-func runValidate(ctx context.Context, con *console.Console, login *logins.Login, source Source) error {
-	job, err := checkJob(ctx, con, login, source)
-	if err != nil {
-		return err
-	}
-	v := newJobView(con, job)
-	return con.Show(console.Data{Value: v, Rows: v.rows(con.Format == console.FormatWide), Names: []string{v.Name}})
 }
 
 // checkJob builds a job without downloading its packages. With -o json or yaml, it also prints any problems as data.

@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
@@ -140,4 +141,13 @@ func (login *Login) MarkEnded(id jobs.JobID) {
 // ResumeCommand returns the command that resumes a job with the same login.
 func (login *Login) ResumeCommand(id jobs.JobID) string {
 	return strings.Join(append([]string{"gridctl resume", id.Short()}, login.Flags...), " ")
+}
+
+// Answers returns those of the current login. A command that needs the login reports any fault in it.
+func (login *Login) Answers() offer.Answers {
+	dir, err := login.folder()
+	if err != nil {
+		return offer.Answers{}
+	}
+	return offer.AnswersOf(dir)
 }

@@ -1,3 +1,4 @@
-// Package resume records the commands that wait for results, and finishes those that were interrupted. It does not load or submit
-// a job. It may use cmdline, console, delivery and logins.
+// Package resume records the commands that wait for results, and finishes those that were interrupted. A resumed command gives the
+// process its working directory and output format, and continues in package delivery. Of package draft it needs only the advice.
+// It may use cmdline, console, delivery and logins.
 package resume

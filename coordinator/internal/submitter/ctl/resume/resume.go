@@ -182,7 +182,7 @@ func explainUnknownJob(ctx context.Context, g *gridclient.Client, claim *pending
 // Invocation describes a command for its record.
 type Invocation struct {
 	line, fingerprint string // see pending.Record
-	// Temporary and parallel are the optional parts of the record.
+	// Temporary and Parallel are the optional parts of the record.
 	Temporary []string
 	Parallel  *pending.Parallel
 }

@@ -90,8 +90,7 @@ func Run(ctx context.Context, con *console.Console, login *logins.Login, o Optio
 	if err != nil {
 		return err
 	}
-	build := loaded.Build
-	if err := o.check(build.Manifest); err != nil {
+	if err := o.check(loaded.Build.Manifest); err != nil {
 		return err
 	}
 	j, err := newLocalJob(ctx, loaded)
@@ -192,8 +191,10 @@ func runUnit(ctx context.Context, con *console.Console, j *localJob, pool result
 	if err := jobview.ShowRunWarnings(con, fmt.Sprint("unit ", o.unit), r); err != nil {
 		return err
 	}
-	if o.interrupt > 0 {
-		showStops(con, often.Stops)
+	if often.Stops > 0 {
+		con.Infof("stopped %s, and it resumed from its checkpoint each time", program.Count(often.Stops, "time"))
+	} else if o.interrupt > 0 {
+		con.Infof("it was never stopped: it made no checkpoint before its end")
 	}
 	if folder != nil {
 		if err := keepUnit(con, folder, r, o); err != nil {
@@ -212,14 +213,6 @@ func runUnit(ctx context.Context, con *console.Console, j *localJob, pool result
 	}
 	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
 	return cmdline.Incomplete(jobs.WithHint(failure, "%s", j.Adviser.FailureHint(draft.ExplainFailure(j.Spec, stderr))))
-}
-
-func showStops(con *console.Console, stops int) {
-	if stops == 0 {
-		con.Infof("it was never stopped: it made no checkpoint before its end")
-	} else {
-		con.Infof("stopped %s, and it resumed from its checkpoint each time", program.Count(stops, "time"))
-	}
 }
 
 func fileNames(r *results.Result) string {
@@ -270,7 +263,7 @@ func runAll(ctx context.Context, con *console.Console, j *localJob, pool results
 		done.Store(finished)
 		bar.Update(console.LocalProgress(finished, failed, units, o.Cores))
 	}
-	r := delivery.Request{Options: o.Results, Draft: j.Draft, Combiner: deliver.CombineLocal(j.Build, j.Plan), FailureHint: func(unit uint64) string {
+	r := delivery.Request{Options: o.Results, Draft: j.Draft, Combiner: deliver.CombineLocal(j.Build, j.Plan), RerunHint: func(unit uint64) string {
 		if o.Results.Temporary { // The unit's output has been printed.
 			return ""
 		}

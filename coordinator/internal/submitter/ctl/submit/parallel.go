@@ -135,9 +135,10 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 	}
 	o.export.From = filepath.ToSlash(o.export.From)
 	dir := manifest.TemporaryResultsPrefix + strings.ToLower(rand.Text()[:6])
+	inputDir, packagesDir := dir+"-input", ".gridctl-"+dir+"-packages" // The job's globs skip the latter without a warning.
 	if o.pipe && !o.job.PipePart {
-		o.job.PipedFile = pipedInputFolder(dir) + "/stdin"
-		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
+		o.job.PipedFile = inputDir + "/stdin"
+		defer func() { err = errors.Join(err, os.RemoveAll(inputDir)) }()
 	}
 	piped := sha256.New()
 	translated, typed, err := translate(ctx, con, args, o, piped)
@@ -153,7 +154,7 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 	var command resume.Invocation
 	if !o.source.Local && !o.dryRun && o.save == "" {
 		command = resume.NewInvocation(commandLine, fmt.Sprintf("%q %x", output.Units.Columns, piped.Sum(nil)))
-		command.Temporary, command.Parallel = []string{pipedInputFolder(dir), packagesFolder(dir)}, &output.Parallel
+		command.Temporary, command.Parallel = []string{inputDir, packagesDir}, &output.Parallel
 		if resumed, err := resume.Offer(ctx, con, login, command, 0); resumed || err != nil {
 			return err
 		}
@@ -163,7 +164,7 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 	}
 	translated.PackagesDir, translated.ReplacePackages = filepath.Clean(strings.TrimSuffix(o.save, filepath.Ext(o.save))+"-packages"), o.replace
 	if o.save == "" {
-		translated.PackagesDir = packagesFolder(dir)
+		translated.PackagesDir = packagesDir
 		defer func() { err = errors.Join(err, os.RemoveAll(translated.PackagesDir)) }()
 	}
 	for _, warning := range translated.Warnings {
@@ -174,28 +175,21 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 	} else if o.dryRun {
 		return printCommands(ctx, con, login, o.source, output.Units)
 	}
-	return runOneLine(ctx, con, login, command, dir, output, o)
-}
-
-// pipedInputFolder returns the folder for the input of --pipe. dir is the temporary results folder.
-func pipedInputFolder(dir string) string { return dir + "-input" }
-
-// packagesFolder returns the folder for the copies of the user's packages. The job's globs skip such a name without a warning.
-func packagesFolder(dir string) string { return ".gridctl-" + dir + "-packages" }
-
-// runOneLine runs the job here or on the grid. dir is its temporary results folder.
-func runOneLine(ctx context.Context, con *console.Console, login *logins.Login, command resume.Invocation, dir string, output *delivery.Replay, o parallelOptions) error {
-	if o.source.Joblog != "" {
-		if err := output.StartLog(o.source.Joblog, o.replace); err != nil {
-			return err
-		}
-	}
 	wanted := delivery.Options{Options: deliver.Options{Dir: dir, Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export}}
 	wanted.Collect, wanted.Temporary, wanted.Replay, wanted.Allow = ".", true, output, o.source.Allow
-	if o.source.Local {
-		return delivery.End(con, login, nil, &wanted, runlocal.Run(ctx, con, login, runlocal.Options{Source: o.source, Cores: runtime.NumCPU(), Results: wanted}))
+	return runOneLine(ctx, con, login, command, submitOptions{source: o.source, results: wanted})
+}
+
+// runOneLine runs a translated job on this machine or on the grid.
+func runOneLine(ctx context.Context, con *console.Console, login *logins.Login, command resume.Invocation, o submitOptions) error {
+	if err := o.results.Replay.StartLog(o.source.Joblog, o.results.Replace); err != nil {
+		return err
 	}
-	return runSubmit(ctx, con, login, command, submitOptions{source: o.source, results: wanted})
+	if o.source.Local {
+		err := runlocal.Run(ctx, con, login, runlocal.Options{Source: o.source, Cores: runtime.NumCPU(), Results: o.results})
+		return delivery.End(con, login, nil, &o.results, err)
+	}
+	return runSubmit(ctx, con, login, command, o)
 }
 
 // translate reads the values or the piped input, and returns the job and its arguments as they were typed. piped gets a copy of

@@ -31,7 +31,13 @@ func NewServeCommand(con *console.Console, login *logins.Login) *cobra.Command {
 			if askAbout != "" {
 				return askForClient(cmd.Context(), con, login, askAbout)
 			}
-			open := func(ctx context.Context) (serve.Backend, error) { return gridBackend(ctx, login) }
+			open := func(ctx context.Context) (serve.Backend, error) {
+				g, err := login.Open(ctx)
+				if err != nil {
+					return nil, err
+				}
+				return serve.Grid(g), nil
+			}
 			if onThisMachine {
 				open = localBackend
 			}
@@ -52,14 +58,6 @@ func askForClient(ctx context.Context, con *console.Console, login *logins.Login
 	}
 	defer k.Close()
 	return serve.Ask(ctx, path, offer.Options{Answers: login.Answers(), Terminal: offer.NewTerminal(k, con.Stderr), Notify: con.Notify})
-}
-
-func gridBackend(ctx context.Context, login *logins.Login) (serve.Backend, error) {
-	g, err := login.Open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return serve.Grid(g), nil
 }
 
 func localBackend(context.Context) (serve.Backend, error) {

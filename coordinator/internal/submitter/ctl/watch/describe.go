@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -208,8 +207,6 @@ func (v *describeView) addFailure(n uint64, u ledger.Unit) {
 	}
 	v.Failures = append(v.Failures, f)
 }
-
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // parallelStewards bounds the stewards that describe asks at the same time.
 const parallelStewards = 12

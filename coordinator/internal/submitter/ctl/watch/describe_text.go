@@ -8,7 +8,6 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -38,7 +37,7 @@ func (v *describeView) jobRows() [][]string {
 		submitter += ", you"
 	}
 	kept := wording.Minute(v.Expires)
-	if !jobview.KeptUntilExpiry(v.shown) {
+	if !keptUntilExpiry(v.shown) {
 		kept = "an hour after it was " + v.shown.State
 	}
 	rows := [][]string{
@@ -51,7 +50,7 @@ func (v *describeView) jobRows() [][]string {
 		{"units", v.progressText()},
 	}
 	if v.shown.CPU > 0 {
-		rows = append(rows, []string{"CPU", seconds(v.shown.CPU).Round(time.Millisecond).String() + " of work that counts"})
+		rows = append(rows, []string{"CPU", time.Duration(v.shown.CPU*float64(time.Second)).Round(time.Millisecond).String() + " of work that counts"})
 	}
 	if v.trials != "" && v.manifest.IsNative() {
 		rows = append(rows, []string{"trial runs", v.trials})

@@ -131,7 +131,7 @@ func statusData(con *console.Console, views []statusView) console.Data {
 func statusRow(s gridclient.Status) []string {
 	return []string{
 		s.Job.Short(), s.Name, s.State, jobview.DoneText(s), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
-		cpuText(max(s.CPU, s.Spent)), jobview.KeptText(s),
+		cpuText(max(s.CPU, s.Spent)), keptText(s),
 		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Conflict), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), wording.Minute(s.Created), s.Submitter[:8],
 	}
 }
@@ -240,4 +240,18 @@ func noteInterrupted(con *console.Console, login *logins.Login, list []*job.Job)
 		}
 	}
 	return err
+}
+
+// keptUntilExpiry reports whether the agents keep the results until the job expires. They delete those of a sealed or cancelled
+// job after an hour, whose start is not known here.
+func keptUntilExpiry(s gridclient.Status) bool {
+	return s.State != gridclient.StateSealed && s.State != gridclient.StateCancelled
+}
+
+// keptText returns a job's cell in the column KEPT UNTIL.
+func keptText(s gridclient.Status) string {
+	if !keptUntilExpiry(s) {
+		return "-"
+	}
+	return console.Until(s.Expires)
 }

@@ -58,7 +58,7 @@ func runWait(ctx context.Context, con *console.Console, login *logins.Login, nam
 func showVerdict(con *console.Console, all []job.Status) error {
 	incomplete := 0
 	for _, s := range all {
-		con.Infof("job %s %s", s.Job.Short(), jobview.Sentence(s.Status))
+		con.Infof("job %s %s", s.Job.Short(), sentence(s.Status))
 		covers := func(other job.Status) bool { return s.Of.IsRetry() && other.Job == s.Of.ID() }
 		if !s.Complete() && !slices.ContainsFunc(all, covers) {
 			incomplete++
@@ -89,4 +89,27 @@ func withMonitor(ctx context.Context, con *console.Console, login *logins.Login,
 		}
 		return use(g, monitor)
 	})
+}
+
+// sentence describes the outcome of a job, such as "(tour): 12 units accepted, results kept until 2027-01-31".
+func sentence(s gridclient.Status) string {
+	text := "(" + console.Clean(s.Name) + "): "
+	switch s.State {
+	case gridclient.StateCancelled:
+		return text + "cancelled"
+	case gridclient.StateExpired:
+		return text + "expired on " + console.Until(s.Expires)
+	case gridclient.StateSealed:
+		return text + "sealed, its results were fetched"
+	case gridclient.StateUnknown:
+		return text + "no steward answers"
+	case gridclient.StateDone:
+		text += program.Count(s.Units, "unit") + " accepted"
+	default:
+		text += jobview.DoneText(s) + " units accepted"
+	}
+	if s.Failed > 0 {
+		text += ", " + program.Count(s.Failed, "unit") + " failed"
+	}
+	return text + ", results kept until " + console.Until(s.Expires)
 }

@@ -163,7 +163,7 @@ func statusLine(s gridclient.Status) string {
 	if s.Agents > 0 {
 		text += ", " + program.Count(s.Agents, "agent")
 	}
-	if jobview.KeptUntilExpiry(s) {
+	if keptUntilExpiry(s) {
 		text += ", results kept until " + console.Until(s.Expires)
 	}
 	return text
@@ -289,7 +289,7 @@ func (s *screen) table(all []gridclient.Status, width int) []string {
 			rate, left = fmt.Sprintf("%.3g", e.Rate), e.Left.Round(time.Second).String()
 		}
 		rows = append(rows, []string{
-			j.Job.Short(), console.Clean(j.Name), j.State, jobview.DoneText(j), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, jobview.KeptText(j),
+			j.Job.Short(), console.Clean(j.Name), j.State, jobview.DoneText(j), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, keptText(j),
 		})
 	}
 	return fit(rows, width)

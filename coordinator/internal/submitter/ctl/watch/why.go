@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
@@ -85,7 +86,7 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 		con.Infof("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), s.Name, jobview.DoneText(s), s.Lent, program.Count(s.Agents, "agent"))
 		if v.CommandMissing = explanation.CommandMissing(); v.CommandMissing {
 			con.Infof("%s", g.DescribeMissingCommand(ctx, status.Active()))
-			con.Hint(jobview.MissingCommandHint)
+			con.Hint(draft.FileForm.SupplyCommand)
 		} else if s.State == gridclient.StateUnknown {
 			con.Infof("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
 		} else if text := why.Unleased(v.Reasons, s.Agents); text != "" && !s.Undecided.Waits {
@@ -97,7 +98,7 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 			con.Notify(jobview.WaitReason(s))
 			break
 		}
-		con.Infof("nothing is waiting; job %s %s", s.Job.Short(), jobview.Sentence(s))
+		con.Infof("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
 	}
 	jobview.NoteOffline(con, v.Offline)
 	v.OfflineKeepers = noteOfflineKeepers(ctx, con, g, status)

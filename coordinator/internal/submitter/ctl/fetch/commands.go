@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +22,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/quantity"
 )
 
 // NewResultsCommand returns gridctl results.
@@ -48,10 +51,12 @@ func NewResultsCommand(con *console.Console, login *logins.Login) *cobra.Command
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
 			o.NoFolder = (o.Table != "" || o.Concat) && !o.NeedsFolder()
-			if err := applyFollow(con, cmd, &o, format); err != nil {
+			if err := cmp.Or(applyFollow(con, cmd, &o, format), o.Check()); err != nil {
 				return err
 			}
-			return runResults(cmd.Context(), con, login, args[0], o)
+			return withCurrentJob(cmd.Context(), login, args[0], o.Timeout, func(ctx context.Context, j *job.Job) error {
+				return runResults(ctx, con, login, j, o)
+			})
 		},
 	}
 	o.AddFlags(cmd)
@@ -66,25 +71,23 @@ func NewResultsCommand(con *console.Console, login *logins.Login) *cobra.Command
 	return cmd
 }
 
-func runResults(ctx context.Context, con *console.Console, login *logins.Login, name string, o delivery.Options) error {
-	if err := o.Check(); err != nil {
-		return err
-	}
-	return cmdline.Within(ctx, o.Timeout, func(ctx context.Context) error {
+// withCurrentJob calls use with the named job until a timeout. It refuses a name whose last submission is not on the grid.
+func withCurrentJob(ctx context.Context, login *logins.Login, name string, timeout time.Duration, use func(context.Context, *job.Job) error) error {
+	return cmdline.Within(ctx, timeout, func(ctx context.Context) error {
 		return login.WithJob(ctx, name, func(j *job.Job) error {
 			if err := j.CheckCurrent(name); err != nil {
 				return err
-			} else if o.Combine != "" {
-				return deliverWithCombine(ctx, con, login, j, o)
 			}
-			return delivery.FromGrid(ctx, con, login, j, delivery.Request{Options: o})
+			return use(ctx, j)
 		})
 	})
 }
 
-// deliverWithCombine loads the job.yaml of --combine before the wait, so that its mistakes show at once.
-func deliverWithCombine(ctx context.Context, con *console.Console, login *logins.Login, j *job.Job, o delivery.Options) error {
-	if err := j.CheckReadable(); err != nil {
+// runResults loads any job.yaml of --combine before the wait, so that its mistakes show at once.
+func runResults(ctx context.Context, con *console.Console, login *logins.Login, j *job.Job, o delivery.Options) error {
+	if o.Combine == "" {
+		return delivery.FromGrid(ctx, con, login, j, delivery.Request{Options: o})
+	} else if err := j.CheckReadable(); err != nil {
 		return err
 	}
 	corrected, err := load.Build(ctx, con, login, load.Source{Source: draft.Source{Path: o.Combine}, Allow: o.Allow}, draft.RunHere)
@@ -179,4 +182,81 @@ func runRetry(ctx context.Context, con *console.Console, login *logins.Login, j 
 	}
 	con.Hint(o.FetchCommand(j))
 	return nil
+}
+
+// defaultVerifyPercent applies if neither the command nor job.yaml has a sample size.
+const defaultVerifyPercent = 2
+
+type verifyOptions struct {
+	percent   float64
+	units     uint64
+	tolerance *float64 // nil: the job's
+	timeout   time.Duration
+}
+
+// NewVerifyCommand returns gridctl verify.
+func NewVerifyCommand(con *console.Console, login *logins.Login) *cobra.Command {
+	var o verifyOptions
+	var all, asJSON bool
+	cmd := &cobra.Command{
+		Use:   "verify JOB",
+		Short: "Check a job's results by running a sample again",
+		Long: "verify runs a random sample of a finished job's units again on other PCs, and compares their exit codes,\n" +
+			"standard output and files. The sample has at least three units of each PC. Where results differ, further runs\n" +
+			"show whether a PC is faulty or the program is not reproducible. Unless all sampled units are confirmed, the\n" +
+			"exit code is 3.\n\n" +
+			"The job must not be sealed: submit it with --seal=false. With verify: 2% in job.yaml, submit --wait and\n" +
+			"results verify the job before they export, replace or seal anything.",
+		Example: "  gridctl verify tour\n  gridctl verify tour --sample 10% --tolerance 1e-9\n  gridctl verify tour --all --json",
+		Args:    cmdline.Exactly("JOB"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all && cmd.Flags().Changed("sample") {
+				return jobs.Errorf(jobs.Invalid, "--all and --sample exclude each other")
+			}
+			if asJSON && cmd.Flags().Changed(cmdline.OutputFlagName) && con.Format != console.FormatJSON {
+				return jobs.Errorf(jobs.Invalid, "--json and -o %s exclude each other", con.Format)
+			}
+			if all {
+				o.percent = 100
+			}
+			if asJSON {
+				con.Format = console.FormatJSON
+			}
+			return withCurrentJob(cmd.Context(), login, args[0], o.timeout, func(ctx context.Context, j *job.Job) error {
+				return delivery.Verify(ctx, con, j, o.forJob(j.Manifest()))
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.Func("sample", "`SIZE` of the sample, such as 5% or 200 (default: verify in job.yaml, or 2%)", o.parseSample)
+	f.BoolVar(&all, "all", false, "run every unit again")
+	f.Func("tolerance", "relative `DIFFERENCE` up to which numbers are equal (default: compare in job.yaml, or 0)", func(text string) error {
+		tolerance, err := manifest.ParseTolerance(text)
+		o.tolerance = &tolerance
+		return err
+	})
+	f.BoolVar(&asJSON, "json", false, "the same as -o json")
+	cmdline.TimeoutFlag(cmd, &o.timeout)
+	cmdline.OutputFlag(cmd, &con.Format)
+	return cmd
+}
+
+func (o *verifyOptions) parseSample(text string) (err error) {
+	if o.percent, o.units = 0, 0; strings.Contains(text, "%") {
+		o.percent, err = manifest.ParsePercent(text)
+		return err
+	}
+	if o.units, err = quantity.ParseCount(text); err != nil || o.units == 0 {
+		return errors.New("expected a percentage such as 5%, or a number of units from 1")
+	}
+	return nil
+}
+
+// forJob completes the options with those of the job.
+func (o *verifyOptions) forJob(m *manifest.Manifest) job.VerifyOptions {
+	options := job.VerifyOptions{Percent: o.percent, Units: o.units, Tolerance: *cmp.Or(o.tolerance, &m.Tolerance)}
+	if o.percent == 0 && o.units == 0 {
+		options.Percent = cmp.Or(m.VerifyPercent, defaultVerifyPercent)
+	}
+	return options
 }
