@@ -5,5 +5,5 @@
 // the formats of -o. Its fields may be added to, but never renamed.
 //
 // A command is a function NewXCommand that newRoot lists. It gets a console.Console for its output, and a logins.Login if it needs the
-// grid. Both hold only the settings of the command line. It returns its errors instead of printing them, and stops when its context ends.
+// grid. Neither holds anything about its job. It returns its errors instead of printing them, and stops when its context ends.
 package ctl

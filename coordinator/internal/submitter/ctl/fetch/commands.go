@@ -51,7 +51,9 @@ func NewResultsCommand(con *console.Console, login *logins.Login) *cobra.Command
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
 			o.NoFolder = (o.Table != "" || o.Concat) && !o.NeedsFolder()
-			if err := cmp.Or(applyFollow(con, cmd, &o, format), o.Check()); err != nil {
+			if err := applyFollow(con, cmd, &o, format); err != nil {
+				return err
+			} else if err := o.Check(); err != nil {
 				return err
 			}
 			return withCurrentJob(cmd.Context(), login, args[0], o.Timeout, func(ctx context.Context, j *job.Job) error {
