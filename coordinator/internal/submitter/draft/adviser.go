@@ -14,7 +14,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-// Form is the way in which the user has written a job. It has the advice that differs between a job.yaml and a Line.
+// Form is the way in which the user has written a job. It has the remedies that differ between a job.yaml and a Line.
 type Form struct {
 	// Caller selects the remedies of package warnings.
 	Caller warnings.Caller

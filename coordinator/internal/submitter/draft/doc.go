@@ -9,7 +9,7 @@
 //  3. The files, folders and variables become entries. Package unsent adds an entry for each file or variable that the units will lack.
 //  4. The packages are solved.
 //
-// The advice that differs between a job.yaml and a Line is in the draft's Form. Its Adviser reports missing files in that form.
+// The remedies for missing files and failed units differ between a job.yaml and a Line. Form has them, and Adviser reports them.
 //
 // A job whose units have the whole folder gets no trial runs; see Draft.hasWholeFolder. That never applies if the folder ignores the case of
 // names, as on Windows and macOS, because only a trial run finds a computed path that fails on Linux.

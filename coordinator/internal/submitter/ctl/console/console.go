@@ -81,7 +81,7 @@ func (con *Console) EnableDetails() {
 	con.messages.showDetails = true
 }
 
-// Wrap wraps a standard stream. It counts the rows of the text, and removes control characters on a terminal.
+// Wrap returns a writer for a standard stream. It counts the rows of the text, and removes control characters on a terminal.
 func (con *Console) Wrap(to io.Writer) io.Writer { return countedOutput{con, to} }
 
 type countedOutput struct {
@@ -139,7 +139,7 @@ func (con *Console) Finish(err error) {
 	}
 }
 
-// ReportError prints an error the way scripts and people expect it.
+// ReportError prints an error and its hint, or each problem of a job.yaml.
 func (con *Console) ReportError(err error) {
 	if err == nil || IsClosedOutput(err) {
 		return

@@ -148,7 +148,7 @@ func Brief(s string) string {
 	return line
 }
 
-// Clip cuts what a person typed for an error message.
+// Clip shortens the user's input for an error message.
 func Clip(s string) string { return fmt.Sprintf("%.40s", s) }
 
 // Until formats the end of a period in the local time zone: the day, or the minute if it is within two days.
@@ -159,7 +159,7 @@ func Until(t time.Time) string {
 	return t.Local().Format(time.DateOnly)
 }
 
-// Bytes returns a size for people.
+// Bytes formats a size, such as 1.5 KiB.
 func Bytes[N int64 | uint64](n N) string { return program.Bytes(uint64(n)) }
 
 // ShortCommand returns the start of a command on one line.

@@ -41,8 +41,8 @@ type ProgressState struct {
 	first               string // what they do before the first unit
 }
 
-// StartProgress shows progress on standard error until Close. workers is the noun for one of what works. history is
-// in use until then, and lets a later display continue the estimate.
+// StartProgress shows progress on standard error until Close. workers is "core" or "agent". history is in use until then, and
+// lets a later display continue the estimate.
 func (con *Console) StartProgress(workers string, history *pace.Pace) *Progress {
 	p := &Progress{workers: workers, pace: history}
 	if IsTerminal(con.Stderr) {

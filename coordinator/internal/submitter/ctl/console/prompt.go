@@ -15,13 +15,13 @@ import (
 	"idlegrid/jobs"
 )
 
-// MayAsk reports whether there is a person to ask: both ends are a terminal.
+// MayAsk reports whether standard input and standard error are both terminals.
 func (con *Console) MayAsk() bool {
 	_, isTyped := con.InputTerminal()
 	return isTyped && IsTerminal(con.Stderr)
 }
 
-// Ask asks a person who is at a terminal to say yes; without one the answer is unasked.
+// Ask asks a yes/no question on the terminal. Without a terminal it returns unasked.
 func (con *Console) Ask(ctx context.Context, question string, unasked bool) (bool, error) {
 	if !con.MayAsk() {
 		return unasked, nil

@@ -65,7 +65,7 @@ func cancelJobs(ctx context.Context, con *console.Console, login *logins.Login, 
 }
 
 // cancelJob cancels the first of the remaining jobs. Cancelling a job again reaches the peers that have missed it.
-func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, todo []*job.Job, s gridclient.Status, yes bool) error {
+func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, remaining []*job.Job, s gridclient.Status, yes bool) error {
 	name := fmt.Sprintf("job %s (%s)", s.Job.Short(), console.Clean(s.Name))
 	switch s.State {
 	case gridclient.StateSealed:
@@ -96,10 +96,10 @@ func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, t
 			return nil
 		}
 	}
-	t, err := todo[0].Cancel(ctx)
+	t, err := remaining[0].Cancel(ctx)
 	if err != nil {
 		var again strings.Builder
-		for _, j := range todo {
+		for _, j := range remaining {
 			again.WriteString(" " + j.Selected().ID.Short())
 		}
 		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())

@@ -360,7 +360,7 @@ func (d *delivery) unlessHeld(ctx context.Context, command string) string {
 	return command
 }
 
-// AfterSubmission prints the ID of a job that was just submitted, and then is FromGrid if the command waits.
+// AfterSubmission prints the ID of a job that was just submitted, and calls FromGrid if the command waits.
 func AfterSubmission(ctx context.Context, con *console.Console, login *logins.Login, j *job.Job, r Request) error {
 	if !r.Options.Temporary { // Otherwise standard output is for the units' output.
 		if err := con.Show(SubmittedData(j.ID(), j.Manifest())); err != nil || !r.Options.Wait {

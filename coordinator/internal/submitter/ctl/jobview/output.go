@@ -56,7 +56,7 @@ func splitIncomplete(b []byte) (complete, rest []byte) {
 	return b, nil
 }
 
-// UnitPrinter prints the output of a unit: first live, and then what its report adds.
+// UnitPrinter prints the output of a unit: first live, and then the rest from its report.
 type UnitPrinter struct {
 	con            *console.Console
 	stdout, stderr streamPrinter
@@ -130,7 +130,7 @@ func (p *UnitPrinter) printRest(s *streamPrinter, whole []byte) {
 	s.print(whole)
 }
 
-// Flush prints what is held back, and returns the first error of writing.
+// Flush prints any buffered bytes, and returns the first write error.
 func (p *UnitPrinter) Flush() error {
 	p.stdout.write(p.stdout.held)
 	p.stderr.write(p.stderr.held)

@@ -117,7 +117,7 @@ func (w *WaitDisplay) ShowDownload() {
 	}
 }
 
-// Close ends what is shown. A later update starts it again.
+// Close ends the display. A later update starts it again.
 func (w *WaitDisplay) Close() {
 	if w.bar != nil {
 		w.bar.Close()

@@ -33,7 +33,7 @@ type blobView struct {
 	Digest string `json:"digest"`
 }
 
-// DryRun shows what submit would submit.
+// DryRun prints a job without submitting it.
 func DryRun(ctx context.Context, con *console.Console, login *logins.Login, source Source, fresh bool) error {
 	loaded, err := checkJob(ctx, con, login, source)
 	if err != nil {

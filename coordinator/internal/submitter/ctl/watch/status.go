@@ -141,7 +141,7 @@ func cpuText(seconds float64) string {
 	return time.Duration(seconds * float64(time.Second)).Round(time.Second).String()
 }
 
-// noteStatus says what a person should know and a table does not show.
+// noteStatus prints the facts about a job that its table lacks.
 func noteStatus(con *console.Console, s job.Status) {
 	switch s.State {
 	case gridclient.StateUnknown:

@@ -173,7 +173,7 @@ func topPoller(g *gridclient.Client, monitor *job.Monitor) func(context.Context)
 	}
 }
 
-// readKeys returns what is typed, where somebody can: nil where nobody can. Only the end of the process ends the reading.
+// readKeys returns the typed keys, or nil without a terminal. Only the end of the process ends the reading.
 func readKeys(ctx context.Context, con *console.Console) (keys <-chan string, leave func() error, err error) {
 	fd, isTyped := con.InputTerminal()
 	if !isTyped {

@@ -74,7 +74,7 @@ func showVerdict(con *console.Console, all []job.Status) error {
 	return cmdline.Incomplete(err)
 }
 
-// withMonitor is logins.WithJobs for a command that covers all of the user's jobs unless it names some.
+// withMonitor is Login.WithJobs for a command that covers all of the user's jobs unless it names some.
 func withMonitor(ctx context.Context, con *console.Console, login *logins.Login, names []string, use func(*gridclient.Client, *job.Monitor) error) error {
 	if len(names) > 0 {
 		return login.WithJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return use(g, job.Watch(g, list)) })
