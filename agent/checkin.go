@@ -17,7 +17,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
-	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/tools"
@@ -178,7 +177,7 @@ func (a *Agent) keepCheckingIn(ctx context.Context) {
 			}
 		case <-due:
 			err := a.checkIn(ctx, false)
-			if err != nil && ctx.Err() == nil && jobs.KindOf(err) != jobs.Unsupported { // the first release has no inventory
+			if err != nil && ctx.Err() == nil {
 				a.log.Info("check-in with the coordinator failed", "err", err)
 			}
 			wait := peer.CheckInEvery

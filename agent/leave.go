@@ -179,7 +179,7 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 		digests[shard] = digest
 		for _, m := range peer.Stewards(shard, members) {
 			if _, ok := told[m.ID]; !ok {
-				told[m.ID] = h.offer(ctx, m, records.Scope{Unarchived: true})
+				told[m.ID] = h.offer(ctx, m, records.Scope{})
 			}
 			err := told[m.ID]
 			if err == nil {

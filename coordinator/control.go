@@ -169,6 +169,7 @@ type health struct {
 	reachable   int // that may keep records
 	draining    int
 	drained     int // by an operator
+	tooOld      int
 	unreachable int
 	offline     int       // PCs that are asleep or off
 	servers     int       // reachable always-on agents
@@ -183,8 +184,6 @@ type health struct {
 	machines    []*gridv1.EnrolledMachine
 	waiting     []admission.WaitingKey // machines that need approval
 	register    error                  // why those are not known
-	revoked     bool                   // the gossip key has been rotated
-	old         int                    // agents in the pool that cannot get a rotated key
 	restored    time.Time              // when a rollback was last detected
 	rootKey     bool                   // is in the state folder
 	upgradeHalt string                 // why the rollout has halted
@@ -195,7 +194,7 @@ type health struct {
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
-		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
+		machines: c.inventory.Machines(),
 		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
 	h.jobTables, h.records = c.admit.JobTables()
@@ -208,6 +207,8 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 			return e.GetEntry().GetDrained() && jobs.AgentID(e.GetId()) == m.ID
 		}):
 			h.drained++
+		case slices.ContainsFunc(h.machines, func(e *gridv1.EnrolledMachine) bool { return e.GetTooOld() && jobs.AgentID(e.GetId()) == m.ID }):
+			h.tooOld++
 		case m.Draining:
 			h.draining++
 		case !m.Reachable:
@@ -219,9 +220,6 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 			}
 		}
 		h.agents++
-		if m.Revision < peer.RevisionInventory {
-			h.old++
-		}
 	}
 	return h
 }
@@ -310,19 +308,17 @@ func problems(h health) []string {
 		h.unreachable, program.Count(h.agents, "agent"))
 	add(h.draining > 0, "%d of %s draining: such agents store no new data, for example on a metered network", h.draining, program.Count(h.agents, "agent"))
 	add(h.drained > 0, "%d of %s drained: such agents take no work or data until gridctl undrain", h.drained, program.Count(h.agents, "agent"))
+	add(h.tooOld > 0, "on %d of %s, %s; gridctl nodes names them", h.tooOld, program.Count(h.agents, "agent"), why.TooOld.Text)
 	add(h.sleep != "", "%s: %s; gridctl nodes --all -o wide marks them with sleep_timeout", h.sleep, timing.KeepAwakeRemedy)
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	for _, table := range h.jobTables {
-		if problem := table.Problem(); problem != "" {
-			add(true, "%s", problem)
-			break // In a pool with older agents, the second table may have the same jobs.
-		}
+		problem := table.Problem()
+		add(problem != "", "%s", problem)
 	}
 	quota, bytes := h.used.GetQuota(), h.used.GetBytes()
 	add(quota > 0 && bytes > quota/10*9, "blobs take %s of the %s that max_disk_mib allows", program.Bytes(bytes), program.Bytes(quota))
-	add(h.revoked && h.old > 0, "the gossip key from before the last revocation is still accepted by %s: upgrade gridagent", program.Count(h.old, "old agent"))
 	for _, m := range h.machines {
 		add(len(m.GetClones()) > 0, "the state folder of agent %.4x is cloned on %s: on each copy, stop the agent, delete the folder and join again",
 			m.GetId(), strings.Join(m.GetClones(), ", "))

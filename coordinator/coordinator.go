@@ -151,10 +151,9 @@ type Coordinator struct {
 	issuer           time.Time      // when the issuing certificate ends
 	handed           bool           // the network belongs to the node
 
-	rollback    *rollback.Detector
-	inventory   *inventory.Service
-	upgrades    *rollout.Service
-	poolChanged chan struct{} // wakes the inventory
+	rollback  *rollback.Detector
+	inventory *inventory.Service
+	upgrades  *rollout.Service
 
 	audit    *audit.Log
 	follower *audit.Follower
@@ -162,7 +161,7 @@ type Coordinator struct {
 
 // New opens a coordinator. It takes over o.Network and o.Metrics. When ctx ends it waits for no others any more, see node.New.
 func New(ctx context.Context, o Options) (*Coordinator, error) {
-	c := &Coordinator{o: o, log: o.Log, calls: newCalls(), poolChanged: make(chan struct{}, 1)}
+	c := &Coordinator{o: o, log: o.Log, calls: newCalls()}
 	if err := c.open(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -192,7 +191,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	}
 	policy := &latePolicy{}
 	c.handed = true // node.New closes the network if it fails
-	if c.node, err = node.New(ctx, c.nodeOptions(authority, config, policy), node.Hooks{OnChange: c.onChange, OnMembers: c.onMembers, OnAnswer: c.answered}); err != nil {
+	if c.node, err = node.New(ctx, c.nodeOptions(authority, config, policy), node.Hooks{OnChange: c.onChange, OnAnswer: c.answered}); err != nil {
 		return err
 	}
 	dial := func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
@@ -235,7 +234,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	c.admit, err = admission.New(admission.Options{
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
-		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
+		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled,
 		Rollback: c.rollback, EarlierKeys: c.seenKeys, Retire: c.retire, Count: c.countUnits,
 		AdmitToGroup: machineGroups.Admit, Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
@@ -327,13 +326,6 @@ func (c *Coordinator) onChange(change records.Change) {
 	}
 }
 
-func (c *Coordinator) onMembers() {
-	select {
-	case c.poolChanged <- struct{}{}:
-	default: // a wake-up is pending
-	}
-}
-
 // onCheckIn passes a check-in to the accounts and to the upgrade.
 func (c *Coordinator) onCheckIn(agent jobs.AgentID, req *gridv1.CheckInRequest) *gridv1.UpgradeOffer {
 	c.accountCheckIn(agent, req)
@@ -355,7 +347,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	defer cancel()
 	var work sync.WaitGroup
 	work.Go(func() { c.seeder.Run(ctx) })
-	work.Go(func() { c.inventory.Run(ctx, c.poolChanged) })
+	work.Go(func() { c.inventory.Run(ctx) })
 	work.Go(func() { c.upgrades.Run(ctx) })
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.night.Run(ctx) })

@@ -78,24 +78,6 @@ func TestManualLinks(t *testing.T) {
 	}
 }
 
-// Installed programs, alerts and dashboards cannot be changed, so the pages and headings that they name must stay.
-func TestPagesThatReleasesName(t *testing.T) {
-	links := []string{
-		"install.md#enabling-native-programs", "install.md#web-ui", "windows.md#native-jobs-experimental",
-		"programs.md#checkpoints", "programs.md#webassembly",
-		"monitor.md#reading-harvest", "monitor.md#energy-and-money", "monitor.md#metrics", "operate.md#alerts",
-	}
-	for alert := range strings.FieldsSeq(`BlobsBelowTarget BlobsWithoutCopy CertificateEnds CoordinatorGone DiskLow FewAlwaysOnAgents
-		GoodputLow JobTableFilling NothingHarvested OwnersDisturbed PCsGone QuotaReached StewardsSilent UpgradeHalted`) {
-		links = append(links, "operate.md#idlegrid"+strings.ToLower(alert))
-	}
-	for _, link := range links {
-		if !targetExists(t, "docs/README.md", link) {
-			t.Errorf("a release names %s, which does not exist", link)
-		}
-	}
-}
-
 func TestIndexListsEveryPage(t *testing.T) {
 	index := prose(t, "docs/README.md")
 	for _, pattern := range []string{"*.md", "guide/*.md"} {

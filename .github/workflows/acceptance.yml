@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  PREVIOUS_RELEASE: 80b4939b
+  PREVIOUS_RELEASE: 88626682
 
 jobs:
   packages:

@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests build the released commits.
+          fetch-depth: 0 # The upgrade tests build the last release.
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:

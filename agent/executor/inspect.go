@@ -6,14 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/jobs"
 
 	"github.com/tetratelabs/wazero"
-	"github.com/tetratelabs/wazero/api"
 )
 
 // How a WebAssembly module begins, and what follows in a module of the core standard and in a component.
@@ -42,8 +40,6 @@ type Support struct {
 
 	// Warning describes a way in which the module may compute wrong results unnoticed, and the fix. It may be empty.
 	Warning string
-	// RedirectsStreams reports that the module may call freopen, which fails on older agents.
-	RedirectsStreams bool
 }
 
 const stackWarning = "its stack (64 KiB by default) is above its static variables, so a stack overflow gives wrong results " +
@@ -85,10 +81,6 @@ func Inspect(wasm []byte) (s Support, err error) {
 	if toolchain.StackAboveData {
 		s.Warning = stackWarning
 	}
-	s.RedirectsStreams = slices.ContainsFunc(m.ImportedFunctions(), func(f api.FunctionDefinition) bool {
-		_, name, _ := f.Import()
-		return name == "fd_renumber"
-	})
 	for _, memory := range m.ExportedMemories() {
 		s.Memory = uint64(memory.Min()) * child.WasmPage
 	}

@@ -68,9 +68,9 @@ func TestOrdinaryPathsInC(t *testing.T) {
 }
 
 func TestInspectCProgram(t *testing.T) {
-	for flags, want := range map[string][2]bool{"": {true, true}, "-DSTEPS -mexec-model=reactor -Wl,--stack-first": {false, false}} {
+	for flags, want := range map[string]bool{"": true, "-DSTEPS -mexec-model=reactor -Wl,--stack-first": false} {
 		wasm, _ := os.ReadFile(pathsProgram(t, strings.Fields(flags)...).Path)
-		if s, err := executor.Inspect(wasm); err != nil || strings.Contains(s.Warning, "--stack-first") != want[0] || s.RedirectsStreams != want[1] {
+		if s, err := executor.Inspect(wasm); err != nil || strings.Contains(s.Warning, "--stack-first") != want {
 			t.Errorf("%q: got %+v, %v", flags, s, err)
 		}
 	}

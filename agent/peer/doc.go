@@ -24,6 +24,5 @@
 //
 // # Compatibility
 //
-// All releases must compute the same Stewards. Peers before RevisionWeights choose other second and third holders (LegacyHolders), and
-// their replicas are not moved. Readers and repair therefore look at both choices.
+// All releases that share a pool must compute the same Stewards and Holders.
 package peer

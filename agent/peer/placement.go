@@ -92,13 +92,7 @@ type BlobCounts struct{ Enough, Few, None uint64 }
 // Holders returns the agents that should keep a pack, a program or an input: the first Copies of them, and behind
 // those the next choices.
 func Holders(d jobs.Digest, members []Member, n int) []Member {
-	return place(d[:], members, Copies, n, subnetBonus)
-}
-
-// LegacyHolders returns the holders that peers before RevisionWeights choose, which prefer another subnet at any rank. The first
-// one is the same as that of Holders. Their replicas are not moved, so readers and stewards must look there too.
-func LegacyHolders(d jobs.Digest, members []Member) []Member {
-	return place(d[:], members, Copies, Copies, math.Inf(1))
+	return place(d[:], members, Copies, n)
 }
 
 // PreferHolder returns ranked holders with an agent that has the blob already as the last of the first Copies, which saves a
@@ -121,7 +115,7 @@ func PreferHolder(ranked []Member, agent Member) []Member {
 // CheckpointHolders returns the agents that should keep the checkpoints of a unit: the first CheckpointCopies of them,
 // and behind those the next choices. They are the same for all parts of all of its checkpoints.
 func CheckpointHolders(u jobs.UnitID, members []Member, n int) []Member {
-	return place(binary.BigEndian.AppendUint64(u.Job[:], u.Unit), members, CheckpointCopies, n, subnetBonus)
+	return place(binary.BigEndian.AppendUint64(u.Job[:], u.Unit), members, CheckpointCopies, n)
 }
 
 // subnetBonus multiplies the score of a member whose subnet has no replica yet. Such a member gets at most twice the share that its
@@ -129,12 +123,12 @@ func CheckpointHolders(u jobs.UnitID, members []Member, n int) []Member {
 const subnetBonus = 2
 
 // place ranks members with the holders of the copies in front. All copies but one go to always-on agents, as far as there are any.
-func place(key []byte, members []Member, copies, n int, bonus float64) []Member {
+func place(key []byte, members []Member, copies, n int) []Member {
 	ranked := rank(key, members, len(members))
 	var taken []netip.Prefix
 	for i := range min(copies, n, len(ranked)) {
 		rest := ranked[i:]
-		best := pick(rest, i < copies-1, taken, bonus)
+		best := pick(rest, i < copies-1, taken)
 		chosen := rest[best]
 		copy(rest[1:best+1], rest[:best])
 		rest[0] = chosen
@@ -144,12 +138,12 @@ func place(key []byte, members []Member, copies, n int, bonus float64) []Member 
 }
 
 // pick returns the index of the ranked member that gets the next copy.
-func pick(ranked []scored, prefersAlwaysOn bool, taken []netip.Prefix, bonus float64) int {
+func pick(ranked []scored, prefersAlwaysOn bool, taken []netip.Prefix) int {
 	isAlwaysOn := func(s scored) bool { return s.m.Class == AlwaysOn }
 	onlyAlwaysOn := prefersAlwaysOn && slices.ContainsFunc(ranked, isAlwaysOn)
 	isCandidate := func(s scored) bool { return !onlyAlwaysOn || isAlwaysOn(s) }
 	best := slices.IndexFunc(ranked, isCandidate)
-	for i := best; i < len(ranked) && ranked[i].score*bonus >= ranked[best].score; i++ {
+	for i := best; i < len(ranked) && ranked[i].score*subnetBonus >= ranked[best].score; i++ {
 		if isCandidate(ranked[i]) && !slices.Contains(taken, subnet(ranked[i].m.Address)) {
 			return i
 		}

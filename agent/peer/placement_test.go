@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 )
@@ -62,49 +60,6 @@ func TestShareFollowsWeight(t *testing.T) {
 			t.Errorf("%s: expected %g to %g %%", test.name, test.least, test.most)
 		}
 	}
-}
-
-// releasedHolders is the placement of the releases up to 432b12d1: the three holders, and then the other members by rank.
-func releasedHolders(d jobs.Digest, members []peer.Member) (holders []peer.Member) {
-	rest := peer.Rank(d[:], members, len(members))
-	merit := func(m peer.Member) (n int) {
-		if len(holders) == peer.Copies-1 || alwaysOn(m) {
-			n += 2
-		}
-		if !slices.ContainsFunc(holders, func(h peer.Member) bool { return peer.SameSubnet(h, m) }) {
-			n++
-		}
-		return n
-	}
-	for len(holders) < peer.Copies && len(rest) > 0 {
-		best := slices.MaxFunc(rest, func(a, b peer.Member) int { return merit(a) - merit(b) })
-		holders, rest = append(holders, best), slices.DeleteFunc(rest, func(m peer.Member) bool { return m == best })
-	}
-	return append(holders, rest...)
-}
-
-// The pools have more agents than a reader asks.
-func TestMixedPoolFindsEveryBlob(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		sites := []site{{servers: rapid.IntRange(0, 3).Draw(t, "servers"), pcs: 200}}
-		for range rapid.IntRange(0, 3).Draw(t, "branches") {
-			sites = append(sites, site{rapid.IntRange(0, 1).Draw(t, "servers"), rapid.IntRange(0, 50).Draw(t, "PCs"), 1})
-		}
-		members, d := office(sites...), digest(rapid.Int().Draw(t, "blob"))
-		released, holders := releasedHolders(d, members), peer.Holders(d, members, peer.Copies)
-		if got := peer.LegacyHolders(d, members); !slices.Equal(got, released[:peer.Copies]) || got[0] != holders[0] {
-			t.Fatalf("the legacy holders are %v, expected %v, starting with %v", got, released[:peer.Copies], holders[0])
-		}
-		asked := peer.Sources(jobs.AgentID{1}, d, members)[:2*peer.Copies+2]
-		for i, m := range holders {
-			if !slices.Contains(asked, released[i]) {
-				t.Errorf("a reader does not ask the released holder %v early", released[i])
-			}
-			if count(members, alwaysOn) < peer.Copies && !slices.Contains(released[:2*peer.Copies], m) {
-				t.Errorf("a released reader does not ask the holder %v early", m)
-			}
-		}
-	})
 }
 
 func TestDrainingHolderIsAskedAfterTheOthers(t *testing.T) {

@@ -39,9 +39,6 @@ func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.A
 		able = append(able, m)
 	}
 	likely := map[jobs.AgentID]int{}
-	for _, m := range LegacyHolders(d, able) {
-		likely[m.ID] = 2 // like the substitutes
-	}
 	for i, m := range Holders(d, able, 2*Copies) {
 		likely[m.ID] = 1 + i/Copies
 	}

@@ -15,6 +15,7 @@ cd "$(dirname "$0")/../.."
 folder=${1:-/var/tmp/idlegrid-systemd}
 release=${RELEASE:-trixie} # its systemd hides more of /proc than that of bookworm, which matters to the sandbox
 base=$folder/$release
+last_release=88626682 # The upgrade starts from its agent and updater.
 packages=systemd,systemd-sysv,dbus,libpam-systemd,polkitd,procps,sudo,python3,rpm
 fail() { echo "systemd.sh: $*" >&2 && exit 1; }
 
@@ -99,36 +100,32 @@ acceptance() {
     --bind-ro="${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}:/etc/ssl/certs/ca-certificates.crt"
 }
 
-# agent_package FORMAT NAME VERSION [SCRIPT] builds a package into FORMAT/NAME. A script replaces the agent.
+# agent_package FORMAT NAME VERSION [SCRIPT] builds a package into FORMAT/NAME. A script replaces the agent. The variable
+# source selects another tree than this one.
 agent_package() {
   local programs=$work/programs out=$work/$1/$2 built=bin/packages/linux-$arch
   local flags="-s -w -X idlegrid/agent/program.packageVersion=$3 -X main.version=$3"
   rm -rf "$programs"
   mkdir -p "$programs" "$out"
-  CGO_ENABLED=0 go build -trimpath -ldflags "$flags" -o "$programs" ./agent/cmd/gridupdater
+  CGO_ENABLED=0 go build -C "${source:-.}" -trimpath -ldflags "$flags" -o "$programs" ./agent/cmd/gridupdater
   if [ $# = 4 ]; then
     printf '#!/bin/sh\n%s\n' "$4" >"$programs/gridagent"
   else
-    CGO_ENABLED=0 go build -trimpath -ldflags "$flags" -o "$programs" ./agent/cmd/gridagent
+    CGO_ENABLED=0 go build -C "${source:-.}" -trimpath -ldflags "$flags" -o "$programs" ./agent/cmd/gridagent
   fi
   sed -E "s,$built/(gridagent|gridupdater)\$,$programs/\\1," "$built/gridagent.yaml" >"$programs/nfpm.yaml"
   ARCH=$arch VERSION=$3 bin/packages/nfpm package -f "$programs/nfpm.yaml" -p "$1" -t "$out" >/dev/null
   echo "$3" >"$out/version"
 }
 
-build_released_updater() {
-  mkdir -p "$work/released"
-  git archive 432b12d1 go.mod go.sum agent/cmd/gridupdater agent/internal/updater agent/release | tar -x -C "$work/released"
-  CGO_ENABLED=0 go build -C "$work/released" -o "$work/released-updater" ./agent/cmd/gridupdater
-}
-
 upgrade() { # [FORMAT]
   local format=${1:-deb}
   cp deploy/test/upgrade.sh "$work"
   cp -rT jobs/examples/tour "$work/tour"
-  build_released_updater
+  mkdir -p "$work/released"
+  git archive $last_release | tar -x -C "$work/released"
   agent_package "$format" older 1.0.0 'exit 1'
-  agent_package "$format" old 1.0.1
+  source=$work/released agent_package "$format" old 1.0.1
   agent_package "$format" new 1.0.2
   agent_package "$format" exits 1.0.3 'exit 1'
   agent_package "$format" hangs 1.0.4 'exec sleep infinity'

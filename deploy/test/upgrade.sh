@@ -1,6 +1,7 @@
 #!/bin/bash
 # Runs in a container of systemd.sh, which is both the server and a PC, and upgrades the PC through the grid.
-# The folder FORMAT has the agent's packages: old, new, exits, hangs and repaired. The script runs again after the container's restart.
+# The folder FORMAT has the agent's packages: old, which is the last release, and new, exits, hangs and repaired.
+# The script runs again after the container's restart.
 #
 # usage: upgrade.sh deb|rpm
 format=$1
@@ -109,11 +110,11 @@ unhold() {
   selection=install
   if [ "$format" = deb ]; then apt-mark unhold gridagent; else rm /etc/dnf/plugins/versionlock.list; fi
 }
-expect_rollback() { # REASON
-  status_shows "^failed .*rolled back to $new, because .*$1" 120
+expect_rollback() { # REASON [VERSION]
+  status_shows "^failed .*rolled back to ${2:-$new}, because .*$1" 120
   status_shows '^rollout of .*: halted'
   within 10 updater_has_ended
-  expect_version "$new"
+  expect_version "${2:-$new}"
 }
 
 set_up() {
@@ -235,25 +236,32 @@ obstacles() {
 }
 
 upgrade() {
-  check "an upgrade during a job"
-  set_timeout 2m
-  sed 's/count: 200/count: 40/' ../tour/job.yaml >../tour/long.yaml
-  as_submitter submit ../tour/long.yaml --wait -d /tmp/grid --timeout 5m &
+  check "an upgrade during a job is rolled back to the last release"
+  set_timeout 25s # less than a new agent needs to count as healthy
+  sed 's/count: 200/count: 80/' ../tour/job.yaml >../tour/long.yaml
+  as_submitter submit ../tour/long.yaml --wait -d /tmp/grid --timeout 8m &
   local job=$!
-  has_results() { prints ' tour .* [1-9][0-9]*/40' as_submitter status; }
+  has_results() { prints ' tour .* [1-9][0-9]*/80' as_submitter status; }
   within 90 has_results
   expect_version "$old"
   gridctl upgrade start /tmp/good >/dev/null
   within 90 phase_is testing
+  within 20 prints "^version +$new" gridagent status
+  expect_rollback 'did not start and reach the coordinator' "$old"
+
+  check "an upgrade during the same job"
+  set_timeout 2m
+  gridctl upgrade start /tmp/good >/dev/null
+  within 90 phase_is testing
   expect is_inhibited
-  expect prints ' tour .* [1-3]?[0-9]/40' as_submitter status
+  expect prints ' tour .* [1-7]?[0-9]/80' as_submitter status
   gridctl run ../tour/long.yaml -d /tmp/direct
   status_shows "^rollout of $new: done" 120
   within 10 updater_has_ended
   refute is_inhibited
   expect_version "$new"
   wait $job || fail "the job has failed"
-  expect test "$(find /tmp/grid -name tour.csv | wc -l)" = 40
+  expect test "$(find /tmp/grid -name tour.csv | wc -l)" = 80
   expect diff -r --exclude '*.json' /tmp/grid /tmp/direct
   expect test "$(compgen -G "$updater/*.$format")" = "$updater/$(basename "$(inbox_file new)")"
 }
@@ -264,14 +272,6 @@ rollbacks() {
   release exits release exits
   gridctl upgrade start /tmp/exits >/dev/null
   expect_rollback 'the installation failed'
-
-  check "the first released updater accepts a signature that expires"
-  expect grep '"expires"' /tmp/exits/release.json
-  cp ../released-updater /usr/bin
-  set_timeout 30s released-updater
-  gridctl upgrade start /tmp/exits >/dev/null
-  expect_rollback 'the installation failed'
-  expect prints 'phase=installing' journalctl --identifier released-updater
 
   check "an agent that hangs is rolled back"
   set_timeout 30s

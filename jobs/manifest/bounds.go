@@ -60,8 +60,6 @@ const (
 	// defaultLifetime is the lifetime of a job that states none, unless the grid's maximum is shorter. It outlasts a holiday of
 	// two weeks with its weekends.
 	defaultLifetime = 21 * 24 * time.Hour
-	// DefaultKeep is the default lifetime up to version 0.0.1733. It still applies if a coordinator is too old to report its maximum.
-	DefaultKeep = 14 * 24 * time.Hour
 	// MaxProgram bounds a program, in bytes: it is checked and compiled in memory.
 	MaxProgram = 128 << 20
 	// MaxFile bounds each blob of a job, in bytes: no peer takes a larger one. Larger inputs are split.

@@ -5,7 +5,7 @@
 //
 // # Adding a field
 //
-// Peers of the first release refuse a manifest that breaks their bounds, and ignore fields that they do not know. A new field
+// Peers of the last release refuse a manifest that breaks their bounds, and ignore fields that they do not know. A new field
 // must therefore leave the old ones within those bounds, name a feature if it changes what a unit does, and list its blobs in
 // the input list, which every holder keeps and repairs.
 //

@@ -5,16 +5,13 @@ import "slices"
 // An older agent ignores fields that it does not know. Each field that changes what a unit does is therefore named by a
 // feature, which makes such an agent skip the job.
 const (
-	featureFirst    = "first"
-	featureOutputs  = "outputs"
-	featureRoles    = "roles"
-	featureSeed     = "seed"
-	featureRerun    = "rerun"
-	featureRedirect = "redirect"
+	featureFirst   = "first"
+	featureOutputs = "outputs"
+	featureRoles   = "roles"
+	featureSeed    = "seed"
+	featureRerun   = "rerun"
 
 	featureRequiredOutputs = "required-outputs"
-	featureOutputFolders   = "output-folders" // an entry of outputs may be a folder
-	featureFolders         = "folders"
 	featureImports         = "imports"
 	featureReuse           = "reuse"  // a unit's seed derives from its own command and files
 	featureSubset          = "subset" // see Table.Subset
@@ -23,11 +20,12 @@ const (
 	featureConfidential    = "confidential" // see Group
 	featureCompanions      = "companions"   // see Input.CompanionOf
 	featureRestartFiles    = "restart-files"
-)
 
-// RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
-// Programs rarely check the result of freopen, so those agents would report wrong results.
-func (m *Manifest) RequireRedirection() { m.Features = append(m.Features, featureRedirect) }
+	// Only stored jobs name these. An unknown name would make such a job unsupported, and change its seeds.
+	featureRedirect      = "redirect"
+	featureOutputFolders = "output-folders"
+	featureFolders       = "folders"
+)
 
 // HasRestartFiles reports whether a built job has RestartFiles. The public manifest of a confidential job omits their names.
 func (m *Manifest) HasRestartFiles() bool { return slices.Contains(m.Features, featureRestartFiles) }
@@ -56,8 +54,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 	}
 }
 
-// nameFeatures sets Features from the fields and input roles that the job uses. A job that uses none runs on agents of every
-// version.
+// nameFeatures sets Features from the fields and input roles that the job uses.
 func (m *Manifest) nameFeatures(inputs []Input) {
 	var used []string
 	for name, uses := range m.knownFeatures(inputs) {

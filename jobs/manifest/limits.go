@@ -12,7 +12,6 @@ const (
 	defaultNativeMemory = 1 << 30
 	// defaultMemoryCeiling is the maximum of a grid whose operator has not changed it.
 	defaultMemoryCeiling = 64 << 30
-	fixedTimeout         = 10 * time.Minute
 )
 
 // MemoryGrows reports whether Memory is only a unit's first limit. A unit that exceeds it runs again with more.
@@ -23,19 +22,13 @@ func (m *Manifest) IsFinalFailure(kind jobs.FailureKind) bool {
 	return m.TimeoutIsDefault && kind == jobs.FailureTimeout
 }
 
-// FitDefaultLimits sets the limits that the submitter did not state to a grid's maximums.
+// FitDefaultLimits sets the limits that the submitter did not state to a grid's maximums. It must be called before a
+// submission.
 func (m *Manifest) FitDefaultLimits(maxMemory uint64, maxTimeout time.Duration) {
 	if m.MemoryGrows() {
 		m.Memory, m.MemoryCeiling = min(m.Memory, maxMemory), maxMemory
 	}
 	if m.TimeoutIsDefault {
 		m.Timeout = maxTimeout
-	}
-}
-
-// UseFixedLimits sets the limits that the submitter did not state to low, fixed values, for a grid whose maximums are unknown.
-func (m *Manifest) UseFixedLimits() {
-	if m.MemoryCeiling = 0; m.TimeoutIsDefault {
-		m.Timeout, m.TimeoutIsDefault = fixedTimeout, false
 	}
 }

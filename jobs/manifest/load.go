@@ -219,9 +219,6 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Bundle = l.bundle(f["bundle"], j.Units)
 	j.Memory, j.MemoryCeiling = l.memory(f["memory"])
 	j.Timeout, j.TimeoutIsDefault = l.timeout(f["timeout"]), !f["timeout"].Present()
-	if !l.options.GridLimits {
-		j.UseFixedLimits()
-	}
 	j.Checkpoint = l.checkpoint(f["checkpoint"])
 	j.RestartFiles = l.restartFiles(f["restart_files"])
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, MaxRetries))

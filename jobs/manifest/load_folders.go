@@ -24,7 +24,6 @@ type emptyFolder struct {
 
 // folders decides which folders exist in a unit without any input: those that job.yaml names, and those that package folders selects.
 func (l *loader) folders(f yamlfile.Field) {
-	l.detectOutputFolders()
 	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes, Others: l.otherFolders}
 	if l.options.TopLevelFolders {
 		job.Unmentioned = folders.TopLevel
@@ -69,18 +68,13 @@ func (l *loader) selectFolders(job folders.Job) {
 	if selection.Omitted != "" {
 		l.note("%s", folders.LimitWarning(selection.Omitted))
 	}
-	// Older agents create no folders. They can still run a job that merely lies beside an empty one.
-	isNeeded := len(j.Folders) > 0
 	l.spec.FolderReasons = map[string]string{}
 	for _, f := range selection.Folders {
 		if IsValidPath(f.Path) {
 			j.Folders, l.spec.FolderReasons[f.Path] = append(j.Folders, f.Path), f.Reason.String()
-			isNeeded = isNeeded || f.Reason != folders.Empty
 		}
 	}
-	if slices.Sort(j.Folders); isNeeded {
-		j.Features = append(j.Features, featureFolders)
-	}
+	slices.Sort(j.Folders)
 }
 
 // commandCode returns the job's commands, variables and outputs. Its text has a line for each word.

@@ -13,7 +13,7 @@ import (
 // restartFiles reads the key restart_files. It needs the job's runtime, inputs and checkpoint interval.
 func (l *loader) restartFiles(f yamlfile.Field) (entries []string) {
 	for _, item := range l.oneOrMany(f) {
-		if entry, _, ok := l.writtenFiles(f.Name, item, `write restart_files: [state.chk, "restart.*"]`); ok {
+		if entry, ok := l.writtenFiles(f.Name, item, `write restart_files: [state.chk, "restart.*"]`); ok {
 			entries = append(entries, entry)
 		}
 	}

@@ -74,7 +74,7 @@ func TestLoadDefaults(t *testing.T) {
 	}
 	want := manifest.Manifest{
 		Name: "tour", Runtime: manifest.RuntimeWasm, Units: 200, Bundle: 1, Quorum: 1, Memory: 256 << 20,
-		Timeout: 10 * time.Minute, Retries: 2, SuccessCodes: []uint32{0}, MinVersion: manifest.Version,
+		Timeout: 24 * time.Hour, TimeoutIsDefault: true, Retries: 2, SuccessCodes: []uint32{0}, MinVersion: manifest.Version,
 	}
 	if !reflect.DeepEqual(spec.Job, want) {
 		t.Errorf("got %+v, want %+v", spec.Job, want)
@@ -315,9 +315,9 @@ func TestLoadProblems(t *testing.T) {
 		{"combine: {arg: [a]}", "4:11: combine.arg: unknown key // did you mean args?"},
 		{"combine: {program: text.wasm}", "4:20: combine.program: is no WebAssembly module"},
 		{"combine: {args: ['${unit}']}", "4:18: combine.args[0]: has ${unit}, but combine runs once and has no unit // the units' results are at /in"},
-		{"args: [" + big + ", " + big + "]", "4:7: args: takes 18006 bytes of a manifest of 18240, expected at most 16384 in all // put it into an input file and read that from /in"},
-		{"env: {A: " + big + big + "}", "4:6: env: takes 18011 bytes of a manifest of 18245, expected at most 16384 in all // put it into an input file and read that from /in"},
-		{"combine: {args: [a" + strings.Repeat(", ''", 9000) + "]}", "4:10: combine: takes 18051 bytes of a manifest of 18285, expected at most 16384 in all // put it into an input file and read that from /in"},
+		{"args: [" + big + ", " + big + "]", "4:7: args: takes 18006 bytes of a manifest of 18244, expected at most 16384 in all // put it into an input file and read that from /in"},
+		{"env: {A: " + big + big + "}", "4:6: env: takes 18011 bytes of a manifest of 18249, expected at most 16384 in all // put it into an input file and read that from /in"},
+		{"combine: {args: [a" + strings.Repeat(", ''", 9000) + "]}", "4:10: combine: takes 18051 bytes of a manifest of 18289, expected at most 16384 in all // put it into an input file and read that from /in"},
 	}
 	for _, test := range tests {
 		if got := problemsOf(t, dir, replaceField(test.yaml)); got != test.want {

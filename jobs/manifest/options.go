@@ -10,9 +10,6 @@ type Options struct {
 	// Allow lists the folders into which links in the job's folder may lead. It must come from the submitter, never from a job's
 	// files. Relative paths start at the current folder.
 	Allow []string
-	// GridLimits lets the limits that the job does not state reach the grid's maximums. The caller must then pass those to
-	// Manifest.FitDefaultLimits before a submission. Without it, such a job gets Manifest.UseFixedLimits.
-	GridLimits bool
 
 	// The fields below are for gridctl, and may change in any release.
 

@@ -28,14 +28,9 @@ const (
 	// The paths of the blobs with RoleData start with one of these. They sort in the order of packing.
 	sharedDataFolder  = ".grid/data/shared/"
 	perUnitDataFolder = ".grid/data/units/"
-
-	// olderCombineGuard is a shared file that is in the input list but not in the index, so only older versions see it. Release
-	// cd536ab runs a combine step without checking the job's features, and would give it none of the packed files. This path
-	// collides with the results' units.json, so that release refuses, and prints the path. `gridctl describe` lists it too.
-	olderCombineGuard = "units.json/(upgrade gridctl to combine this job)"
 )
 
-// needsPacking reports whether a plain input list cannot describe the inputs, or older agents would refuse it.
+// needsPacking reports whether a plain input list cannot describe the inputs within its bounds.
 func needsPacking(inputs []Input) bool {
 	if len(inputs) > MaxInputs {
 		return true
@@ -54,7 +49,7 @@ func needsPacking(inputs []Input) bool {
 	return err != nil
 }
 
-// Pack returns the same job with its small files in shared blobs, which is faster to transfer but needs newer agents. Units and
+// Pack returns the same job with its small files in shared blobs, which is faster to transfer. Units and
 // seeds stay the same. It returns b if that is packed already or has few small files.
 func (b *Build) Pack() (*Build, error) {
 	small := 0
@@ -118,10 +113,6 @@ func (b *builder) pack() (list []Input, err error) {
 		}
 		b.add(f)
 		list = append(list, Input{Path: fmt.Sprintf("%s%05d", folder, i), Blob: f.Blob, Role: RoleData})
-	}
-	isShared := func(in Input) bool { return in.Role == RoleShared }
-	if c := build.Manifest.Combine; c != nil && c.Native && slices.ContainsFunc(build.Inputs, isShared) {
-		list = append(list, Input{Path: olderCombineGuard, Blob: b.generated([]byte(olderCombineGuard))})
 	}
 	build.Manifest.Features = append(slices.Clone(build.Manifest.Features), featurePacked)
 	return append(list, Input{Path: ".grid/index", Blob: b.generated(index), Role: RoleIndex}), nil

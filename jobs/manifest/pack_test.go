@@ -286,20 +286,6 @@ func TestPacksOfPerUnitFilesAreMarked(t *testing.T) {
 	}
 }
 
-func TestOnlyCombineStepsWithSharedFilesAreKeptFromOlderVersions(t *testing.T) {
-	const combine = "\ncombine: {command: [env]}"
-	dir := smallProject(t)
-	for keys, wantGuard := range map[string]bool{filesAndShared: false, "units: {files: '*.csv'}" + combine: false, filesAndShared + combine: true} {
-		packed, err := buildIn(t, dir, keys).Pack()
-		require(t, err)
-		_, list, index := indexOf(t, packed)
-		isGuard := func(in Input) bool { return in.Path == olderCombineGuard }
-		if slices.ContainsFunc(list, isGuard) != wantGuard || slices.ContainsFunc(index.Inputs, isGuard) {
-			t.Errorf("%s: the list is %v", keys, list)
-		}
-	}
-}
-
 func TestPackingReportsProgressAndChangedFiles(t *testing.T) {
 	dir := smallProject(t)
 	build := buildIn(t, dir, filesAndShared)

@@ -32,22 +32,18 @@ func loadProject(t *testing.T, script, keys string) (*Spec, error) {
 func TestProjectFoldersImportsAndFeatures(t *testing.T) {
 	for name, c := range map[string]struct{ script, keys, folders, imports, features string }{
 		"beside empty folders":   {folders: "figures logs"},
-		"the script uses one":    {script: "save('figures/a.png')", folders: "figures logs", features: "folders"},
-		"the script creates one": {script: "os.mkdir('figures'); save('logs/a')", folders: "logs", features: "folders"},
+		"the script uses one":    {script: "save('figures/a.png')", folders: "figures logs"},
+		"the script creates one": {script: "os.mkdir('figures'); save('logs/a')", folders: "logs"},
 		"mkdir in a comment":     {script: "# run mkdir logs first", folders: "figures logs"},
 		"mkdir after a # string": {script: "print(' #'); os.mkdir('./logs/')", folders: "figures"},
-		"mkdir of other names":   {script: "system('mkdir blogs logs2 logs/a')", folders: "figures logs", features: "folders"},
-		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables", features: "folders"},
-		"an input":               {keys: "inputs: out", folders: "figures logs out/tables", features: "folders"},
-		"an input of a unit":     {keys: "inputs: 'out${unit}'", folders: "figures logs out0/plots", features: "folders roles"},
-		"named":                  {keys: "folders: [more, new/a]", folders: "figures logs more new/a", features: "folders"},
+		"mkdir of other names":   {script: "system('mkdir blogs logs2 logs/a')", folders: "figures logs"},
+		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables"},
+		"an input":               {keys: "inputs: out", folders: "figures logs out/tables"},
+		"an input of a unit":     {keys: "inputs: 'out${unit}'", folders: "figures logs out0/plots", features: "roles"},
+		"named":                  {keys: "folders: [more, new/a]", folders: "figures logs more new/a"},
 		"an import":              {script: "import helpers", folders: "figures logs", imports: "helpers.py", features: "imports"},
 		"an import in inputs":    {script: "import helpers", keys: "inputs: helpers.py", folders: "figures logs"},
 		"outputs that are files": {keys: `outputs: [a.csv, "run*"]`, folders: "figures logs", features: "outputs"},
-		"a folder in outputs":    {keys: "outputs: [results]", folders: "figures logs", features: "output-folders outputs"},
-		"a format that is one":   {keys: "outputs: [a.zarr]", folders: "figures logs", features: "output-folders outputs"},
-		"one with a number":      {keys: "outputs: [alpha0.5]", folders: "figures logs", features: "output-folders outputs"},
-		"one that is written to": {script: "save('a.run/b')", keys: "outputs: [a.run]", folders: "figures logs", features: "output-folders outputs"},
 		"required outputs":       {keys: "required_outputs: a.csv", folders: "figures logs", features: "required-outputs"},
 	} {
 		spec, err := loadProject(t, c.script, c.keys)
@@ -153,5 +149,20 @@ func TestFoldersOfRunningCommandsAreLeftOut(t *testing.T) {
 		if len(spec.Job.Folders) > 0 || strings.Join(spec.Inputs, " ") != "a.csv" {
 			t.Errorf("inputs %s: got the folders %q and the files %q", inputs, spec.Job.Folders, spec.Inputs)
 		}
+	}
+}
+
+func TestFeaturesOfStoredJobsStaySupportedAndKeepTheSeeds(t *testing.T) {
+	spec, err := loadProject(t, "", "")
+	require(t, err)
+	build, err := spec.Build(jobs.KeyID{1}, time.Now())
+	require(t, err)
+	m := build.Manifest
+	want, err := m.Identity()
+	require(t, err)
+	m.Features = []string{"folders", "output-folders", "redirect"}
+	require(t, m.Supported())
+	if got, err := m.Identity(); err != nil || got != want {
+		t.Errorf("the identity is %s, %v; expected %s", got, err, want)
 	}
 }

@@ -28,15 +28,13 @@ func TestDecodeSubset(t *testing.T) {
 	}
 }
 
-func TestOlderVersionsCannotReadASubset(t *testing.T) {
-	for _, subset := range [][]uint64{nil, {1}} {
-		data, err := (&Table{Columns: []Column{{Name: "a", Values: []string{"x", "y"}}}, Subset: subset}).Encode()
-		require(t, err)
-		var older gridv1.UnitTable
-		require(t, proto.Unmarshal(data, &older))
-		refused := slices.ContainsFunc(older.GetColumns(), func(c *gridv1.UnitColumn) bool { return len(c.GetValues()) == 0 })
-		if table, err := DecodeTable(data); err != nil || len(table.Columns) != 1 || refused != (subset != nil) {
-			t.Errorf("subset %v: %+v, %v; refused by older versions: %t", subset, table, err, refused)
-		}
+func TestStoredSubsetGuardIsNotAColumn(t *testing.T) {
+	data, err := proto.Marshal(&gridv1.UnitTable{
+		Columns: []*gridv1.UnitColumn{{Name: "a", Values: []string{"x", "y"}}, {Name: "(upgrade gridctl to read this job)"}},
+		Skips:   skipsOf([]uint64{1}),
+	})
+	require(t, err)
+	if table, err := DecodeTable(data); err != nil || len(table.Columns) != 1 || !slices.Equal(table.Subset, []uint64{1}) {
+		t.Errorf("got %+v, %v", table, err)
 	}
 }

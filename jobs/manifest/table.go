@@ -36,8 +36,7 @@ const (
 // groupsField is the number of UnitTable.groups.
 const groupsField protowire.Number = 5
 
-// olderSubsetGuard names a column without values in the encoding of a table with a Subset. Release cd536ab ignores the subset, and
-// would label results with other units' values. It refuses such a column, and prints the name.
+// olderSubsetGuard names a column without values, which releases up to 0.0.2103 stored in a table with a Subset. It is not data.
 const olderSubsetGuard = "(upgrade gridctl to read this job)"
 
 // Table holds the values and files that differ between units. The zero Table describes units that differ only by number.
@@ -179,9 +178,6 @@ func (t *Table) encode(limit int) ([]byte, error) {
 	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Skips: skipsOf(t.Subset)}
 	for _, c := range t.Columns {
 		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: c.Name, Values: c.Values})
-	}
-	if len(p.GetSkips()) > 0 {
-		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: olderSubsetGuard})
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(t.Groups)), maps.Keys(t.encodedGroups))
 	slices.Sort(names)

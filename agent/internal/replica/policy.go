@@ -82,12 +82,9 @@ type Situation struct {
 func (s Situation) isBusy(job jobs.JobID) bool { return slices.Contains(s.Busy, job) }
 
 // isAssigned reports whether this peer should store a blob. The coordinator should store every blob that it was given.
-// While the pool has older agents, their choice counts too: an older steward would otherwise bring a deleted replica back.
 func (s Situation) isAssigned(d jobs.Digest) bool {
 	isSelf := func(m peer.Member) bool { return m.ID == s.Self }
-	isLegacy := func(m peer.Member) bool { return m.Role == peer.Agent && m.Revision < peer.RevisionWeights }
-	return s.IsCoordinator || slices.ContainsFunc(peer.Holders(d, s.Members, peer.Copies), isSelf) ||
-		slices.ContainsFunc(s.Members, isLegacy) && slices.ContainsFunc(peer.LegacyHolders(d, s.Members), isSelf)
+	return s.IsCoordinator || slices.ContainsFunc(peer.Holders(d, s.Members, peer.Copies), isSelf)
 }
 
 // EvictionOrder returns the entries that a full peer may evict, the first to go in front. Each still requires the confirmations

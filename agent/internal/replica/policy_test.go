@@ -98,17 +98,3 @@ func TestRushHour(t *testing.T) {
 		}
 	}
 }
-
-// An older steward would bring a deleted replica back.
-func TestLegacyHolderKeepsItsReplicaInAMixedPool(t *testing.T) {
-	p, b, remote := poolWithRemotePC()
-	e := blobs.Entry{Blob: b, Claims: []blobs.Held{{Claim: blobs.Claim{Job: liveJob, Kind: blobs.Pack}}}}
-	for revision, mayDelete := range map[int]bool{peer.RevisionWeights - 1: false, peer.RevisionWeights: true} {
-		p.members[0].Revision = revision
-		on := Situation{Self: remote, Members: p.members}
-		evictable := len(policy.EvictionOrder([]blobs.Entry{e}, on)) > 0
-		if surplus, _ := policy.Surplus(e, on); evictable != mayDelete || len(surplus) > 0 != mayDelete {
-			t.Errorf("with revision %d: evictable %t, surplus %v", revision, evictable, surplus)
-		}
-	}
-}

@@ -96,21 +96,6 @@ func TestCheckpointOfAWaitingUnit(t *testing.T) {
 	})
 }
 
-func TestInputOfAnOlderCoordinatorNeedsNoRepair(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, b, remote := poolWithRemotePC()
-		for _, m := range peer.LegacyHolders(b.Digest, p.members) {
-			must(t, p.agents[m.ID].store(blobs.For(liveJob), b))
-		}
-		r := p.ranked(b)[9].repairer()
-		s := shardWith(setOf(liveJob, blobs.Input, b), agents{}.withMembers(peer.Holders(b.Digest, p.members, peer.Copies)))
-		r.askHolders(t.Context(), s)
-		if found := s.blobs[b.Digest].holders; len(found) != peer.Copies || !found.has(remote) {
-			t.Errorf("the steward has found %v", found)
-		}
-	})
-}
-
 // jobWithoutReports is the records of a job whose units have not run yet.
 type jobWithoutReports struct {
 	growingShard

@@ -205,7 +205,7 @@ func (r *Repairer) askHolders(ctx context.Context, s *shardState) {
 		if isDue {
 			b.surveyedAt = now
 			if b.Claim.Kind == blobs.Input || len(asked) < peer.Copies { // Other peers may have added replicas.
-				asked = asked.withMembers(b.placement(r.pool.online, peer.Copies)).withMembers(peer.LegacyHolders(b.digest(), r.pool.online))
+				asked = asked.withMembers(b.placement(r.pool.online, peer.Copies))
 			}
 		}
 		for _, id := range asked {

@@ -1,7 +1,7 @@
 // Package stopper fails the stopped units that no worker reports.
 //
 // A record.Stop is only a request, because reports alone decide a unit's status. A worker that has the unit reports it with its
-// output. But the unit may be waiting, its job may be held, or its lessee may be too old, out of reach or faulty. So three agents
+// output. But the unit may be waiting, its job may be held, or its lessee may be out of reach or faulty. So three agents
 // of each shard report such units without running them. They are its stewards, except that they must know Stop records and
 // belong to the job's group.
 //

@@ -57,16 +57,15 @@ func TestStoppedUnitsAreReportedOnce(t *testing.T) {
 	}
 }
 
-// poolWithRank returns a pool in which so many current agents, and one older agent, come before self as a job's stewards.
+// poolWithRank returns a pool in which so many agents come before self as a job's stewards.
 func poolWithRank(job records.Job, self jobs.AgentID, rank int) []peer.Member {
-	own := peer.Member{ID: self, Role: peer.Agent, Class: peer.Office, Reachable: true, Revision: peer.Revision}
+	own := peer.Member{ID: self, Role: peer.Agent, Class: peer.Office, Reachable: true}
 	pool, other := []peer.Member{own}, own
-	for other.Class = peer.AlwaysOn; len(pool) < rank+2; {
+	for other.Class = peer.AlwaysOn; len(pool) < rank+1; {
 		other.ID = jobs.AgentID(jobs.DigestOf(other.ID[:]))
 		if peer.Stewards(jobs.ShardID{Job: job.ID}, []peer.Member{own, other})[0].ID != self {
 			pool = append(pool, other)
 		}
 	}
-	pool[1].Revision = peer.RevisionStop - 1
 	return pool
 }

@@ -101,7 +101,7 @@ func (l *learnedMemory) limit(steps memorySteps) uint64 {
 
 // shardMemory tracks a shard's bundles that need more than the job's other ones.
 type shardMemory struct {
-	// exceeded has the highest limit that each has exceeded. It outlasts the lease, because an older steward returns a bundle without
+	// exceeded has the highest limit that each has exceeded. It outlasts the lease, because a new steward may return a bundle without
 	// that advice.
 	exceeded map[uint64]uint64
 	// lastLeased is that limit for the large bundle that was leased last. The agent declines such bundles until one would fit.

@@ -75,8 +75,8 @@ func closeInput(file *os.File) error {
 
 func (f *unitFiles) usesExtents() bool { return f.job.Manifest.IsNative() }
 
-// before returns a Fetch that tries a range first. fetch, which stores whole blobs, supplies everything else: other files, those
-// beyond maxScratchInputs, and those whose holders are all too old to serve ranges. It also reports any lasting fault.
+// before returns a Fetch that tries a range first. fetch, which stores whole blobs, supplies everything else: other files, and
+// those beyond maxScratchInputs. It also reports any lasting fault.
 func (f *unitFiles) before(fetch stage.Fetch) stage.Fetch {
 	return func(ctx context.Context, file jobs.Blob) (string, error) {
 		if f.plan.IsShared(file) { // A unit's own file may have the content of a shared one.

@@ -274,7 +274,6 @@ func TestSlowRangesFinish(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				self, c := n.client(0)
 				p := n.honest("p")
-				p.Revision = peer.RevisionRanges
 				self.throttle.Set(32<<10, 1<<40)
 				var group sync.WaitGroup
 				for i := range 4 {

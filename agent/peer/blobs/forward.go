@@ -42,7 +42,7 @@ type Uplink struct{}
 
 // Forward is Place for a coordinator, whose one link all inputs must pass. The holders form a chain: the first gets the bytes from
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly
-// if prefersDirect applies, if its fetch fails, or if it is too old to fetch them.
+// if prefersDirect applies, or if its fetch fails.
 func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o Forwarding) ([]record.Envelope, error) {
 	f := &chain{client: c, isUrgent: o.Urgent, sent: func() {}}
 	if o.Sent != nil {
@@ -103,8 +103,6 @@ func (c *Client) chainOrder(holders []peer.Member, source peer.Member) []peer.Me
 	return slices.SortedStableFunc(slices.Values(holders), func(a, b peer.Member) int { return cmp.Compare(position(a), position(b)) })
 }
 
-func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
-
 // chain is the state of one call of Forward.
 type chain struct {
 	client   *Client
@@ -135,7 +133,7 @@ func (f *chain) plan(holders []peer.Member, direct bool, o Forwarding) {
 	for i, m := range holders {
 		inSubnet := len(slices.DeleteFunc(slices.Clone(holders), func(other peer.Member) bool { return !peer.SameSubnet(m, other) }))
 		isLastOverLink := o.Urgent && i == peer.Copies-1 && inSubnet == peer.Copies && !f.client.isInSubnet(m)
-		fetches := canFetch(m) && (!direct || i == 0 && !o.Source.IsZero() || isLastOverLink)
+		fetches := !direct || i == 0 && !o.Source.IsZero() || isLastOverLink
 		settled := make(chan struct{})
 		f.hops[m.ID] = hop{isDirect: !fetches, sharesSubnet: inSubnet > 1, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
 		f.hasDirectHop = f.hasDirectHop || !fetches
@@ -181,7 +179,7 @@ func (f *chain) isGateway(m, source peer.Member) bool {
 func (f *chain) give(ctx context.Context, h header, m peer.Member) (receipt record.Envelope, err error) {
 	own, isInChain := f.hops[m.ID]
 	if !isInChain { // It stands in for a first choice.
-		own = hop{isDirect: !canFetch(m), settle: func() {}}
+		own = hop{settle: func() {}}
 	}
 	defer own.settle()
 	if own.after != nil && !own.isDirect {

@@ -13,7 +13,6 @@ import (
 	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -34,7 +33,7 @@ func newForwardPool(t *testing.T, n *network, size int, fakes map[int]*fake) *fo
 	byID := map[jobs.AgentID]*node{}
 	for _, name := range []string{"a", "b", "c"} {
 		holder := n.node(name)
-		holder.Role, holder.Class, holder.Reachable, holder.Revision = peer.Agent, peer.AlwaysOn, true, peer.RevisionForward
+		holder.Role, holder.Class, holder.Reachable = peer.Agent, peer.AlwaysOn, true
 		p.members, byID[holder.ID] = append(p.members, holder.Member), holder
 	}
 	p.members = peer.Holders(p.blob.Digest, p.members, peer.Copies)
@@ -144,23 +143,6 @@ func TestForwardAtTheLowestLimit(t *testing.T) {
 	})
 }
 
-func TestForwardWaitsForAnOlderHoldersDownload(t *testing.T) {
-	inBubble(t, func(t *testing.T, n *network) {
-		var p *forwardPool
-		var puts atomic.Int32
-		older := &fake{progress: olderRelease, get: sendsAll(randomBytes(0, 4*forwardedSize))}
-		older.put = func(gridv1.Blobs_PutServer) (*gridv1.PutReply, error) {
-			puts.Add(1)
-			time.Sleep(time.Minute)
-			return &gridv1.PutReply{Receipt: receipt(p.nodes[1], record.Receipt{Holder: p.nodes[1].ID, Blob: p.blob, Job: job}).ToProto()}, nil
-		}
-		p = newForwardPool(t, n, 4*forwardedSize, map[int]*fake{1: older})
-		if receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members[:2], blobs.Forwarding{}); len(receipts) != 2 || puts.Load() != 1 {
-			t.Errorf("%d receipts after %d Puts to the older holder: %v", len(receipts), puts.Load(), err)
-		}
-	})
-}
-
 func TestForwardPastAHungSecondHolder(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := newForwardPool(t, n, forwardedSize, map[int]*fake{1: {put: hang}})
@@ -227,7 +209,6 @@ func TestForwardSendsDirectly(t *testing.T) {
 		fetches int32
 	}{
 		"a small blob":      {100, func(*peer.Member) {}, 0},
-		"to older agents":   {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
 		"to PCs in use":     {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
 		"to a few idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 0},
 	} {

@@ -108,9 +108,7 @@ func (c *Client) isWorthTracking(claim Claim, b jobs.Blob) bool {
 // findPredecessors announces a download, and returns its predecessors in the order in which to ask them. It leaves out PCs in
 // use, and returns none if no tracker answers.
 func (c *Client) findPredecessors(ctx context.Context, blob arrivalKey) (predecessors []peer.Member) {
-	neighbours := slices.DeleteFunc(c.Members(), func(m peer.Member) bool {
-		return !m.Eligible() || m.Revision < peer.RevisionNeighbours || !c.isInSubnet(m)
-	})
+	neighbours := slices.DeleteFunc(c.Members(), func(m peer.Member) bool { return !m.Eligible() || !c.isInSubnet(m) })
 	for _, m := range c.Health.SortForReading(peer.Rank(blob.job[:], neighbours, maxTrackers)) {
 		ids, err := c.announceAt(ctx, m, blob)
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -23,7 +22,7 @@ type Range struct {
 
 // CopyRange writes a range of one of a job's blobs, without storing it. It reads the local copy if there is an intact one, and
 // otherwise asks the members that from returns. For each attempt it calls restart for an empty destination; after a nil error, the
-// last destination has the verified bytes. Members that cannot serve ranges are not asked.
+// last destination has the verified bytes.
 func (c *Client) CopyRange(ctx context.Context, job jobs.JobID, r Range, from func() []peer.Member, restart func() (io.Writer, error)) (remote bool, err error) {
 	take := func(source io.Reader) error {
 		w, err := restart()
@@ -38,8 +37,7 @@ func (c *Client) CopyRange(ctx context.Context, job jobs.JobID, r Range, from fu
 		}
 		_ = c.store.Verify(ctx, r.Within) // It deletes a damaged copy, which is then repaired. A peer may have the range either way.
 	}
-	able := slices.DeleteFunc(slices.Clone(from()), func(m peer.Member) bool { return m.Revision < peer.RevisionRanges })
-	return true, c.read(ctx, wanted{job: job, blob: r.Content, within: r.Within, offset: r.Offset, take: take}, able)
+	return true, c.read(ctx, wanted{job: job, blob: r.Content, within: r.Within, offset: r.Offset, take: take}, from())
 }
 
 // readRange passes the unverified bytes of a range to use.

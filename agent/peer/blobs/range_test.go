@@ -18,22 +18,18 @@ func TestCopyRange(t *testing.T) {
 	for name, c := range map[string]struct {
 		r            blobs.Range
 		localJob     jobs.JobID // for which the reader has the pack
-		old          bool
 		remote, fail bool
 	}{
 		"from a holder":             {r: second, remote: true},
 		"from the local copy":       {r: second, localJob: job},
 		"not from another job's":    {r: second, localJob: otherJob, remote: true},
-		"not from an old holder":    {r: second, old: true, fail: true},
 		"bytes with another digest": {r: at(5), fail: true},
 		"beyond the blob":           {r: at(13), fail: true},
 		"before the blob":           {r: at(-1), fail: true},
 	} {
 		inBubble(t, func(t *testing.T, n *network) {
 			holder := n.honest("holder")
-			if blobstest.Put(t, holder.store, job, pack); !c.old {
-				holder.Revision = peer.RevisionRanges
-			}
+			blobstest.Put(t, holder.store, job, pack)
 			reader, client := n.client(0)
 			if !c.localJob.IsZero() {
 				blobstest.Put(t, reader.store, c.localJob, pack)
@@ -55,7 +51,7 @@ func TestCopyRange(t *testing.T) {
 			for range 10 { // A wrong request is not the holder's fault.
 				_, _ = copyRange(c.r)
 			}
-			if _, err := copyRange(second); err != nil && !c.old {
+			if _, err := copyRange(second); err != nil {
 				t.Errorf("%s: afterwards: %v", name, err)
 			}
 		})

@@ -106,7 +106,7 @@ func (s *Service) reuseAll(caller identity.Caller, job jobs.JobID, digests []job
 }
 
 // Reuse asks a peer to keep for a job those inputs that it stores for a related job, and returns the ones that it now keeps for
-// the job. That list is valid even with an error. Older peers add nothing.
+// the job. That list is valid even with an error.
 func Reuse(ctx context.Context, conn grpc.ClientConnInterface, job jobs.JobID, digests []jobs.Digest) (kept []jobs.Digest, err error) {
 	for part := range slices.Chunk(digests, MaxHave) {
 		request := &gridv1.HaveRequest{Job: job[:], Reuse: true}

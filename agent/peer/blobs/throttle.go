@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// leastRate is the lowest bound in bytes a second, and the share of it that each served transfer needs. Older peers give up
-	// below half of it.
+	// leastRate is the lowest bound in bytes a second, and the share of it that each served transfer needs.
 	leastRate = 32 << 10
 	// turnsPerSecond is how finely the transfers share the network's bound.
 	turnsPerSecond = 32

@@ -124,12 +124,13 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 	poll := func() {
 		defer close(ended)
 		for counted := int64(0); ctx.Err() == nil; {
-			if received, ok := askProgress(ctx, conn, h, counted); ok {
+			reply, err := gridv1.NewBlobsClient(conn).Progress(ctx, &gridv1.PutProgressRequest{Digest: h.blob.Digest[:]})
+			if err == nil { // The stall rule handles a receiver that does not answer.
 				most := p.moved.Load() + chunkSize // A message is on its way.
 				if h.isForwarded() {
 					most = 2 * h.blob.Size
 				}
-				received = min(max(received, counted), most)
+				received := min(max(reply.GetReceived(), counted), most)
 				p.advance(received - counted)
 				counted = received
 			}
@@ -145,19 +146,6 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 			<-ended
 		}
 	}
-}
-
-// askProgress returns false if the receiver does not answer, which the stall rule handles.
-func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, counted int64) (received int64, ok bool) {
-	reply, err := gridv1.NewBlobsClient(conn).Progress(ctx, &gridv1.PutProgressRequest{Digest: h.blob.Digest[:]})
-	if jobs.KindOf(err) != jobs.Unsupported {
-		return reply.GetReceived(), err == nil
-	}
-	// An older peer has shown that it is alive. It ends a download of its own that stalls, so a forwarded Put may count on it.
-	if h.isForwarded() {
-		counted += 2 * minProgress
-	}
-	return counted, true
 }
 
 // CheckReceipt returns nil if e is a receipt that says exactly what want says, signed by its holder.

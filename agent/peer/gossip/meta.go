@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
 	"net/netip"
@@ -49,7 +48,6 @@ type State struct {
 	Reachable bool // a peer has dialled it back
 	Draining  bool
 	Cores     int // offered now
-	Revision  int // to announce, for simulations; 0: peer.Revision
 
 	epoch uint32 // of the packet key
 }
@@ -80,7 +78,7 @@ func encodeMeta(s State, key ed25519.PrivateKey, name string, addr netip.AddrPor
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(&gridv1.NodeMeta{
 		PublicKey: key.Public().(ed25519.PublicKey), Voucher: s.Voucher.Signature,
 		VoucherNotAfter: s.Voucher.NotAfter.Unix(), Role: gridv1.Role(s.Voucher.Role), Class: gridv1.Class(s.Voucher.Class),
-		Version: peer.Version, Revision: uint32(cmp.Or(s.Revision, peer.Revision)), Reachable: s.Reachable, Draining: s.Draining, Cores: uint32(s.Cores),
+		Version: peer.Version, Revision: peer.Revision, Reachable: s.Reachable, Draining: s.Draining, Cores: uint32(s.Cores),
 		KeyEpoch: s.epoch,
 	})
 	if err != nil {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -21,14 +20,8 @@ const (
 	archiveStepTimeout = 10 * time.Minute
 )
 
-func (n *Node) sharesNoArchive(with peer.Member) bool {
-	return min(with.Revision, cmp.Or(n.o.Network.Revision, peer.Revision)) < peer.RevisionArchive
-}
-
-// jobsErrand returns the sync of manifests and statements with a peer.
-func (n *Node) jobsErrand(with peer.Member) errand {
-	return errand{records.Scope{Unarchived: !n.sharesNoArchive(with)}, records.Both}
-}
+// jobsErrand is the sync of manifests and statements with a peer.
+var jobsErrand = errand{records.Scope{}, records.Both}
 
 // syncedJobs tells keepArchive of a peer that has just answered a sync, and whose connection is therefore open.
 func (n *Node) syncedJobs(with peer.Member) {
@@ -63,7 +56,7 @@ func (n *Node) keepArchive(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case with := <-n.synced:
-			sources = slices.DeleteFunc([]peer.Member{with}, n.sharesNoArchive)
+			sources = []peer.Member{with}
 		}
 		if slices.ContainsFunc(n.Members(), func(m peer.Member) bool { return m.Role == peer.Coordinator }) {
 			if time.Since(inTouch) > cutOffAfter {
@@ -73,8 +66,8 @@ func (n *Node) keepArchive(ctx context.Context) {
 		}
 		absences := n.absences.Load()
 		if absences > 0 {
-			sources = append(sources, informants(slices.DeleteFunc(n.shuffledOthers(), n.sharesNoArchive))...)
-		} else if time.Now().Before(due) || len(sources) == 0 {
+			sources = append(sources, informants(n.shuffledOthers())...)
+		} else if time.Now().Before(due) {
 			continue
 		}
 		if n.syncArchives(ctx, sources) {
@@ -87,9 +80,9 @@ func (n *Node) keepArchive(ctx context.Context) {
 	}
 }
 
-// syncArchives syncs with each source in turn. It returns false if there are some, and all have failed.
+// syncArchives syncs with each source in turn. It returns false if all have failed.
 func (n *Node) syncArchives(ctx context.Context, sources []peer.Member) bool {
-	ok := len(sources) == 0
+	ok := false
 	for _, m := range sources {
 		err := n.syncArchive(ctx, m)
 		if ok = ok || err == nil; err != nil && ctx.Err() == nil {

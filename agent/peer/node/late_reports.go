@@ -57,7 +57,7 @@ func (l *lateReports) deliver(ctx context.Context) error {
 
 // giveToStewards syncs the reports that still differ. If this agent is a steward, it then asks for a recount.
 func (l *lateReports) giveToStewards(ctx context.Context) error {
-	coordinator := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !l.node.sharesNoArchive(m) })
+	coordinator := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator })
 	return l.eachDue(func(m records.Mismatch) error {
 		stewards, dir := peer.Stewards(m.Shard, l.members), records.Offering
 		if l.isSteward(m.Shard) {

@@ -29,8 +29,6 @@ type Network struct {
 	// reopened when its address changes.
 	ReopenPackets func() (net.PacketConn, error)
 	LAN           wake.LAN // for magic packets; nil: none are sent
-	// Revision lets a simulated peer announce an older revision, and sync its jobs as that one does; 0: peer.Revision.
-	Revision int
 }
 
 // portTries bounds the search for a port that is free for both TCP and UDP.

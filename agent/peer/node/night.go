@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -181,19 +180,15 @@ func (n *Node) publishReach() {
 	}
 }
 
-// bestInformed returns the other members that keep notices: the coordinator, then the always-on agents, then the PCs, each in
+// bestInformed returns the other members: the coordinator, then the always-on agents, then the PCs, each in
 // random order.
 func (n *Node) bestInformed() []peer.Member {
-	peers := slices.DeleteFunc(n.others(), func(m peer.Member) bool { return m.Revision < peer.RevisionWake })
-	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	peers := n.shuffledOthers()
 	slices.SortStableFunc(peers, func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })
 	return peers
 }
 
 func (n *Node) syncNotices(ctx context.Context, with peer.Member) {
-	if with.Revision < peer.RevisionWake {
-		return
-	}
 	if err := n.callPeer(ctx, with, n.Notices.Sync); err != nil && ctx.Err() == nil {
 		n.log.Info("cannot sync the sleep notices", "peer", with.ID, "err", err)
 	}

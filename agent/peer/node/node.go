@@ -333,7 +333,7 @@ func (n *Node) startGossip(boot uint64, packets net.PacketConn) error {
 	g, err := gossip.New(gossip.Options{
 		Key: n.Identity().Key, Boot: boot, Advertise: n.place.Load().address, Secrets: n.grid.Load().GossipKeys,
 		State: gossip.State{
-			Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained || len(n.drains.why) > 0, Revision: n.o.Network.Revision,
+			Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained || len(n.drains.why) > 0,
 		},
 		CoresEvery: n.o.CoresEvery, PacketKey: n.Grid().PacketKey,
 		Packets: packets, Streams: n.listener.Gossip(), Dial: n.Dialer.Stream,

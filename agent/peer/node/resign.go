@@ -8,7 +8,6 @@ import (
 
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/rpc"
-	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -44,8 +43,5 @@ func Resign(ctx context.Context, folder string) error {
 	_, err = firstAnswer(ctx, dialer, grid.Coordinators, func(ctx context.Context, c gridv1.CoordinatorClient) (*gridv1.ResignReply, error) {
 		return c.Resign(ctx, &gridv1.ResignRequest{})
 	})
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return jobs.Errorf(jobs.Unsupported, "the coordinator is too old for that")
-	}
 	return err
 }

@@ -135,7 +135,7 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 		ask, wait = informants(others), settleTime
 	}
 	for _, m := range ask {
-		errands[m] = append(errands[m], s.node.jobsErrand(m))
+		errands[m] = append(errands[m], jobsErrand)
 	}
 	s.visit(ctx, errands)
 	return wait
@@ -150,7 +150,7 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 	s.relayed = true
 	others := s.node.others()
 	for _, i := range rand.Perm(len(others))[:min(len(others), relayFanout)] {
-		errands[others[i]] = append(errands[others[i]], s.node.jobsErrand(others[i]))
+		errands[others[i]] = append(errands[others[i]], jobsErrand)
 	}
 	return errands
 }
@@ -188,7 +188,7 @@ func informants(others []peer.Member) (ask []peer.Member) {
 func (s *spreader) informantErrands() map[peer.Member][]errand {
 	errands := map[peer.Member][]errand{}
 	for _, m := range informants(s.node.shuffledOthers()) {
-		errands[m] = []errand{s.node.jobsErrand(m)}
+		errands[m] = []errand{jobsErrand}
 	}
 	return errands
 }
@@ -308,7 +308,7 @@ func (s *spreader) compare(ctx context.Context, with peer.Member, e errand) (don
 	if err != nil || len(again) == 0 || !e.scope.Reports {
 		return len(again) == 0, err
 	}
-	if _, err := s.node.sync(ctx, with, errand{records.Scope{Unarchived: true}, records.Offering}); err != nil { // manifests that it lacks
+	if _, err := s.node.sync(ctx, with, errand{records.Scope{}, records.Offering}); err != nil { // manifests that it lacks
 		return false, err
 	}
 	s.node.rereplicator.RereplicateAll(ctx, again)

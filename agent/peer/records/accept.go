@@ -83,7 +83,7 @@ func (a accepted) scope() Scope {
 	if r, ok := a.payload.(*record.Report); ok {
 		return Scope{Shard: jobs.ShardID{Job: a.job, Shard: r.Shard}, Reports: true}
 	}
-	return unarchived
+	return Scope{}
 }
 
 // decodePayload reads what the envelope says it is, without looking at signatures.

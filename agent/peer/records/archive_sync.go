@@ -13,7 +13,7 @@ import (
 )
 
 // SyncArchive fetches the archived jobs that a peer has, and that this store lacks or has other statements or another tally of.
-// The peer must have peer.RevisionArchive. The transfer waits for the owner's limit, and an interrupted one loses nothing.
+// The transfer waits for the owner's limit, and an interrupted one loses nothing.
 func (s *Store) SyncArchive(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -101,7 +101,7 @@ func (s *Store) archiveLikePeer(ctx context.Context, conn grpc.ClientConnInterfa
 }
 
 // archivedNews returns the records that a peer lacks of those jobs in its list that are archived here.
-func (s *Store) archivedNews(listed [][]byte, withTallies bool) (keys []stored.Key, err error) {
+func (s *Store) archivedNews(listed [][]byte) (keys []stored.Key, err error) {
 	theirs, err := idSet(listed, maxIDs)
 	if err != nil {
 		return nil, err
@@ -111,5 +111,5 @@ func (s *Store) archivedNews(listed [][]byte, withTallies bool) (keys []stored.K
 		maybeJobs = append(maybeJobs, jobs.JobID(id))
 	}
 	keys, err = s.archive.KeysToSend(maybeJobs)
-	return slices.DeleteFunc(keys, func(k stored.Key) bool { return theirs[k.ID()] || k.Kind() == stored.KindTally && !withTallies }), err
+	return slices.DeleteFunc(keys, func(k stored.Key) bool { return theirs[k.ID()] }), err
 }

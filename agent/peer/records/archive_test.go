@@ -14,11 +14,10 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
-	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-var unarchived = records.Scope{Unarchived: true}
+var unarchived = records.Scope{}
 
 // tally returns the tally of a job with one shard.
 func (j *theJob) tally(count *gridv1.ShardTally) records.Offer {
@@ -60,7 +59,7 @@ func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 		return []any{
 			job, err, cancelled, sealed, seal, sealErr, s.Jobs(false), s.FamilyOf(j.id), s.WithIDPrefix(j.id.String()[:9]), jobs.KindOf(s.Runnable(j.id)),
 			s.Fetched(j.id, fetched.Packs[0]),
-			s.Keeps(j.id), s.IsEmpty(), s.Totals().ByShare, s.Digest(records.Scope{}), s.Digest(j.reports(0)), j.units(s, 0),
+			s.Keeps(j.id), s.IsEmpty(), s.Totals().ByShare, s.Digest(j.reports(0)), j.units(s, 0),
 		}
 	}
 	want := view()
@@ -224,19 +223,17 @@ func TestCursorMissesNoArchivedRecord(t *testing.T) {
 }
 
 func TestI10SyncEndsJobsThatEitherSideHasArchived(t *testing.T) {
-	for _, scope := range []records.Scope{unarchived, {}} { // The second is that of older peers, which must get no tally.
-		inNetwork(t, func(t *testing.T, n *network) {
-			p, first, second := n.pair(), n.job(), n.job()
-			n.add(p.a, append(first.archived(), second.offer)...)
-			n.add(p.b, append(second.archived(), first.offer)...)
-			p.sync(scope, records.Both)
-			for _, s := range []*records.Store{p.a, p.b} {
-				if len(s.Jobs(true)) > 0 || (len(s.UnarchivedJobs()) == 0) != scope.Unarchived || s.Digest(scope) != p.a.Digest(scope) {
-					t.Errorf("%+v: %d jobs are runnable, and %d not archived", scope, len(s.Jobs(true)), len(s.UnarchivedJobs()))
-				}
+	inNetwork(t, func(t *testing.T, n *network) {
+		p, first, second := n.pair(), n.job(), n.job()
+		n.add(p.a, append(first.archived(), second.offer)...)
+		n.add(p.b, append(second.archived(), first.offer)...)
+		p.sync(unarchived, records.Both)
+		for _, s := range []*records.Store{p.a, p.b} {
+			if len(s.Jobs(true)) > 0 || len(s.UnarchivedJobs()) > 0 {
+				t.Errorf("%d jobs are runnable, and %d not archived", len(s.Jobs(true)), len(s.UnarchivedJobs()))
 			}
-		})
-	}
+		}
+	})
 }
 
 func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
@@ -267,29 +264,5 @@ func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
 		step(0)
 		step(1, last.tally(&gridv1.ShardTally{Reports: 1}))
 		step(1, last.cancel())
-	})
-}
-
-func TestOlderPeerIsNotOverfilled(t *testing.T) {
-	testenv.Nightly(t)
-	inNetwork(t, func(t *testing.T, n *network) {
-		p, stale, running := n.pair(), n.job(), n.job()
-		offers := stale.archived()
-		for range records.MaxJobs * 12 / 10 {
-			offers = append(offers, n.job().archived()...)
-		}
-		n.add(p.a, append(offers, running.offer)...)
-		n.add(p.b, stale.offer)
-		p.sync(records.Scope{}, records.Both)
-		if len(p.b.Jobs(false)) != 2 || p.b.Runnable(stale.id) == nil || p.b.Runnable(running.id) != nil {
-			t.Errorf("the older peer has %d jobs, and %d are runnable", len(p.b.Jobs(false)), len(p.b.Jobs(true)))
-		}
-		r := &readable{network: n, to: n.serve("10.0.0.2", n.agents[3], records.NewService(p.a))}
-		if _, err := p.b.Sync(t.Context(), n.dial(n.agents[0], r.to), records.Scope{}, records.Both); jobs.KindOf(err) != jobs.Unsupported {
-			t.Errorf("its own sync: %v", err)
-		}
-		if got := r.pulled(n.submitter, records.Scope{}); got != 2*records.MaxJobs-1 {
-			t.Errorf("an older client got %d records", got)
-		}
 	})
 }

@@ -48,23 +48,6 @@ func (j Job) CheckControl(c record.Control, signer jobs.KeyID) error {
 		"ask an operator to run: gridctl release %s", j.ID.Short())
 }
 
-// checkPushedControl is CheckControl for an offer that a caller pushes, so that an older gridctl reports the error too. Add must
-// keep such a record when a peer relays it, or the stores would differ by the order of arrival.
-func (s *Store) checkPushedControl(o Offer, caller jobs.KeyID) error {
-	if o.Envelope.Type != record.TypeControl {
-		return nil
-	}
-	c, err := record.DecodeControl(o.Envelope.Payload)
-	if err != nil {
-		return nil //nolint:nilerr // Add refuses a malformed record, and one of an unknown job.
-	}
-	job, found, err := s.Query().findJob(c.Job)
-	if !found {
-		return err
-	}
-	return job.CheckControl(*c, caller)
-}
-
 // HasFailureLimit reports whether failed units can put the job on hold.
 func (j Job) HasFailureLimit() bool {
 	limit := j.Manifest.MaxFailures

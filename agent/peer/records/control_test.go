@@ -2,7 +2,6 @@ package records_test
 
 import (
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"idlegrid/agent/peer/identity"
@@ -53,25 +52,4 @@ func TestOnlyAnOperatorReleasesAnOperatorsHold(t *testing.T) {
 			check(w.open(options))
 		}
 	}
-}
-
-func TestASubmitterIsToldWhyAReleaseHasNoEffect(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *network) {
-		r := n.readable()
-		n.add(r.s, r.j.control(n.operator, 20, true))
-		push := func(from *identity.Identity, o records.Offer) error {
-			_, err := records.Push(t.Context(), r.dial(from, r.to), []records.Offer{o}, false)
-			return err
-		}
-		release := r.j.control(n.submitter, 40, false)
-		if err := push(n.submitter, release); err == nil || !strings.Contains(err.Error(), "held by an operator") {
-			t.Errorf("the submitter's release: %v", err)
-		}
-		if err := push(n.submitter, r.j.control(n.submitter, 21, true)); err != nil {
-			t.Errorf("a change of priority: %v", err)
-		}
-		if err := push(n.agents[0], release); err != nil { // Peers must end up with the same records.
-			t.Errorf("the release, relayed by an agent: %v", err)
-		}
-	})
 }

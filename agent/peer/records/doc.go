@@ -63,7 +63,7 @@
 // # The archive
 //
 // A job that has ended and has a tally is archived. Its records stay where they are on disk, and are indexed there in the transaction
-// that writes them. They leave memory, Store.OwnShards and the scope Unarchived. A Query reads an archived job from disk without
+// that writes them. They leave memory, Store.OwnShards and the Scope of manifests and statements. A Query reads an archived job from disk without
 // keeping it. Methods that need its ledgers or quotas load it, and Store.Trim unloads it. Store.SyncArchive fetches the archived jobs that
 // a peer has missed. It first compares one checksum for each hour of expiry.
 //

@@ -86,7 +86,7 @@ func (q Query) listReports(l *listing, who identity.Caller, scope Scope) (err er
 }
 
 // listJobs lists the manifests of the selected jobs, each followed by its statements. A nil filter selects up to MaxJobs, which
-// is all that a released client can store.
+// is all that a client can store.
 func (q Query) listJobs(l *listing, who identity.Caller, selection *gridv1.JobFilter) error {
 	filter, err := jobFilterFromProto(selection)
 	if err != nil {

@@ -26,13 +26,11 @@ const (
 	// maxBatchWait bounds the pause between batches. Clients give up after five seconds without one.
 	maxBatchWait = 3 * time.Second
 	// urgentWithin is how long before its caller's deadline a transfer stops waiting. That covers the whole sync for which a
-	// steward holds back leases, and the handover of a PC that is being suspended. It also lets older clients finish, which
-	// start again from the beginning after a timeout.
+	// steward holds back leases, and the handover of a PC that is being suspended.
 	urgentWithin = 20 * time.Second
 	// minBulkBytes is the size from which a message counts. Comparing equal digests stays below it.
 	minBulkBytes = 512
-	// maxUrgentRecords is how many manifests and statements a user gets by ID without waiting. A pull of all never waits, because an
-	// older gridctl makes one before it cancels a job.
+	// maxUrgentRecords is how many manifests and statements a user gets by ID without waiting.
 	maxUrgentRecords = 64
 )
 

@@ -75,24 +75,22 @@ func (j *theJob) expectArchived(s *records.Store) {
 func TestEveryQueryReturnsReadErrors(t *testing.T) {
 	s, j := newWorld(t).storeWithArchivedJob()
 	query := reflect.ValueOf(s.Query())
-	for _, scope := range []records.Scope{{}, j.reports(0)} {
-		arguments := map[reflect.Type]reflect.Value{}
-		for _, a := range []any{
-			j.id, j.shard(0), j.seal().Envelope.ID(), scope, j.id.String(), 5,
-			[]jobs.JobID{j.id},
-			time.Now(),
-			j.manifest.RerunOf(manifest.CheckTarget(j.id), []uint64{1}),
-		} {
-			arguments[reflect.TypeOf(a)] = reflect.ValueOf(a)
+	arguments := map[reflect.Type]reflect.Value{}
+	for _, a := range []any{
+		j.id, j.shard(0), j.seal().Envelope.ID(), j.reports(0), j.id.String(), 5,
+		[]jobs.JobID{j.id},
+		time.Now(),
+		j.manifest.RerunOf(manifest.CheckTarget(j.id), []uint64{1}),
+	} {
+		arguments[reflect.TypeOf(a)] = reflect.ValueOf(a)
+	}
+	for method, call := range query.Methods() {
+		var in []reflect.Value
+		for parameter := range call.Type().Ins() {
+			in = append(in, arguments[parameter])
 		}
-		for method, call := range query.Methods() {
-			var in []reflect.Value
-			for parameter := range call.Type().Ins() {
-				in = append(in, arguments[parameter])
-			}
-			lookUp := func() error { return errorOf(call.Call(in)[call.Type().NumOut()-1].Interface()) }
-			failEachRead(t, method.Name, s, lookUp, func() { j.expectArchived(s) })
-		}
+		lookUp := func() error { return errorOf(call.Call(in)[call.Type().NumOut()-1].Interface()) }
+		failEachRead(t, method.Name, s, lookUp, func() { j.expectArchived(s) })
 	}
 }
 
@@ -128,7 +126,7 @@ func TestReadErrorsReachTheCallerAndReviveNoJob(t *testing.T) {
 			"a sync":              func() error { return errorOf(s.Sync(ctx, other.conn, records.Scope{}, records.Both)) },
 			"an offer of reports": func() error { return errorOf(s.Sync(ctx, other.conn, j.reports(0), records.Offering)) },
 			"SyncArchive":         func() error { return s.SyncArchive(ctx, other.conn) },
-			"a peer's sync":       func() error { return errorOf(n.store().Sync(ctx, conn, records.Scope{}, records.Both)) },
+			"a peer's sync":       func() error { return errorOf(n.store().Sync(ctx, conn, j.reports(0), records.Both)) },
 			"a peer's pull":       func() error { return other.a.Pull(ctx, conn, j.reports(0)) },
 			"a list of all jobs":  func() error { return list(nil, nil) },
 			"a list by name":      func() error { return list(nil, records.NameFilter(j.manifest.Name)) },

@@ -84,7 +84,7 @@ func (s *jobSet) revocations() identity.Revocations {
 	return s.revoked
 }
 
-// forPeople leaves out what revoked agents reported: released clients do not have the list, and count what they get.
+// forPeople leaves out what revoked agents reported: a client's list of revocations may be out of date.
 func (s *Store) forPeople(batch []*gridv1.Record) []*gridv1.Record {
 	list := s.Revoked()
 	return slices.DeleteFunc(batch, func(r *gridv1.Record) bool {

@@ -41,15 +41,7 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 		return nil, err
 	}
 	q := s.store.Query()
-	part, err := q.syncedPart(scope)
-	if err != nil {
-		return nil, err
-	}
-	if part != scope && len(req.GetOffered()) == 0 {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
-			"upgrade this machine")
-	}
-	ours, err := q.Digest(part)
+	ours, err := q.Digest(scope)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +49,7 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 	revoked := s.store.Revoked().Digest()
 	reply.Revoked = revoked[:]
 	if !reply.GetEqual() {
-		ids, err := q.IDs(part)
+		ids, err := q.IDs(scope)
 		if err != nil {
 			return nil, err
 		}
@@ -88,9 +80,6 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 	}
 	for _, o := range offers {
 		if err := mayPush(who.Role, o.Envelope.Type); err != nil {
-			return nil, err
-		}
-		if err := s.store.checkPushedControl(o, who.ID); err != nil {
 			return nil, err
 		}
 	}

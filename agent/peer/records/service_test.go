@@ -223,7 +223,9 @@ func TestMalformedAnswers(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		tell("a malformed refusal", jobs.Invalid)
+		if _, err := s.Sync(t.Context(), conn, records.Scope{}, records.Offering); jobs.KindOf(err) != jobs.Invalid {
+			t.Errorf("a malformed refusal: %v", err)
+		}
 		tell("a malformed ID", jobs.Invalid, j.id[:], []byte("short"))
 		tell("a malformed record", jobs.Invalid, j.id[:], make([]byte, 32))
 		bad.pull.Records = []*gridv1.Record{records.OfferToProto(forge(n.job().offer, n.submitter.Key))}

@@ -45,6 +45,6 @@ func (j Job) verifyStops(r *record.Report) error {
 
 // StopReporters returns the agents that report a shard's stopped units if no worker does, in the order in which they do so.
 func (j Job) StopReporters(shard uint32, members []peer.Member) []peer.Member {
-	unable := func(m peer.Member) bool { return m.Revision < peer.RevisionStop || !j.Manifest.Group.Admits(m.ID) }
-	return peer.Stewards(jobs.ShardID{Job: j.ID, Shard: shard}, slices.DeleteFunc(slices.Clone(members), unable))
+	isOutsider := func(m peer.Member) bool { return !j.Manifest.Group.Admits(m.ID) }
+	return peer.Stewards(jobs.ShardID{Job: j.ID, Shard: shard}, slices.DeleteFunc(slices.Clone(members), isOutsider))
 }

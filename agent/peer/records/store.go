@@ -64,15 +64,10 @@ type Change struct {
 
 // Scope is a set of records that is compared as one: what every peer knows, or the reports of a shard.
 type Scope struct {
-	Shard   jobs.ShardID
-	Reports bool // false: the manifests, rulings, cancels and seals of all jobs
-	// Unarchived leaves the archived jobs out of the manifests and statements. Peers before peer.RevisionArchive ignore it, and must
-	// not be synced with it in both directions.
-	Unarchived bool
+	Shard jobs.ShardID
+	// Reports is false for the manifests, rulings, cancels and seals. A sync compares only those of the jobs that are not archived.
+	Reports bool
 }
-
-// unarchived is the scope of the manifests and statements that are always in memory.
-var unarchived = Scope{Unarchived: true}
 
 // Store is the records of one peer. It verifies records and joins its parts, each of which has its own lock.
 type Store struct {
@@ -87,7 +82,6 @@ type Store struct {
 	authors    *authors
 	holders    holders
 	clock      clockReadings
-	allJobs    allJobsCache
 
 	senders  atomic.Int64 // calls of eachBatch in progress
 	cursors  cursorCodec

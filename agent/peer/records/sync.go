@@ -41,11 +41,7 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	defer cancel()
 	conn = syncConn{conn, s, scope.Reports, cancel}
 	client, q := gridv1.NewRecordsClient(conn), s.Query()
-	part, err := q.syncedPart(scope)
-	if err != nil {
-		return nil, err
-	}
-	req, err := q.syncRequest(scope, part, dir)
+	req, err := q.syncRequest(scope, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +55,7 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	if reply.GetEqual() {
 		return nil, nil
 	}
-	ours, err := q.IDs(part)
+	ours, err := q.IDs(scope)
 	if err != nil {
 		return nil, err
 	}
@@ -81,9 +77,9 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	return refused, s.pull(ctx, client, &gridv1.PullRequest{Scope: scope.toProto(), Ids: want})
 }
 
-// syncRequest returns the first message of a sync of a scope, with the digest of its syncedPart.
-func (q Query) syncRequest(scope, part Scope, dir Direction) (*gridv1.SyncRequest, error) {
-	digest, err := q.Digest(part)
+// syncRequest returns the first message of a sync of a scope.
+func (q Query) syncRequest(scope Scope, dir Direction) (*gridv1.SyncRequest, error) {
+	digest, err := q.Digest(scope)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +88,7 @@ func (q Query) syncRequest(scope, part Scope, dir Direction) (*gridv1.SyncReques
 		return req, nil
 	}
 	// A worker has few of a shard's reports. Without its list, a new steward would send all IDs to each worker.
-	ids, err := q.IDs(part)
+	ids, err := q.IDs(scope)
 	if len(ids) < maxIDs {
 		req.Offered = DigestsToProto(ids)
 	}
@@ -103,13 +99,11 @@ func (q Query) syncRequest(scope, part Scope, dir Direction) (*gridv1.SyncReques
 // peer lists. Either side may have archived a job that the other lists.
 func (s *Store) exchangeJobs(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, onlyOurs []stored.Key, onlyTheirs [][]byte) ([]Refusal, error) {
 	client := gridv1.NewRecordsClient(conn)
-	if scope.Unarchived {
-		var err error
-		if onlyOurs, err = s.archiveLikePeer(ctx, conn, onlyOurs); err != nil {
-			return nil, err
-		}
+	onlyOurs, err := s.archiveLikePeer(ctx, conn, onlyOurs)
+	if err != nil {
+		return nil, err
 	}
-	ends, err := s.archivedNews(onlyTheirs, scope.Unarchived)
+	ends, err := s.archivedNews(onlyTheirs)
 	if err != nil {
 		return nil, err
 	}
@@ -265,7 +259,7 @@ func idSet(list [][]byte, most int) (map[jobs.Digest]bool, error) {
 
 func (s Scope) toProto() *gridv1.Scope {
 	if !s.Reports {
-		return &gridv1.Scope{Unarchived: s.Unarchived}
+		return &gridv1.Scope{Unarchived: true}
 	}
 	return &gridv1.Scope{Job: s.Shard.Job[:], Shard: s.Shard.Shard}
 }
@@ -276,7 +270,7 @@ func ShardToProto(s jobs.ShardID) *gridv1.Scope { return Scope{Shard: s, Reports
 // ScopeFromProto reads a scope from a request.
 func ScopeFromProto(p *gridv1.Scope) (Scope, error) {
 	if len(p.GetJob()) == 0 {
-		return Scope{Unarchived: p.GetUnarchived()}, nil
+		return Scope{}, nil
 	}
 	job, err := jobs.JobIDFromBytes(p.GetJob())
 	if err != nil {

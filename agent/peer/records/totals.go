@@ -32,10 +32,6 @@ type Totals struct {
 	SealedUnits, CancelledUnits uint64
 }
 
-// OverfillsOlderPeers reports whether there are clearly more jobs than a peer without an archive can store. The margin covers jobs
-// that were admitted at the same moment, or counted twice.
-func (t Totals) OverfillsOlderPeers() bool { return t.Jobs > MaxJobs+MaxJobs/10 }
-
 // AddJobs adds jobs that are not archived.
 func (t *Totals) AddJobs(list ...Job) {
 	for _, job := range list {

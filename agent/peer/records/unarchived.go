@@ -78,7 +78,7 @@ func (u *unarchivedJobs) withScope(scope Scope, use func(*scopeIDs)) (isWhole bo
 	switch job := u.jobs[scope.Shard.Job]; {
 	case !scope.Reports:
 		use(u.common)
-		return scope.Unarchived
+		return true
 	case job == nil:
 		use(nil)
 		return false

@@ -234,7 +234,7 @@ func TestTurnsAreLongerAtAPeerWithManyConnections(t *testing.T) {
 		m := newMesh(t, identity.Accept{})
 		conn := connect(t, dialer(t, rpc.DialOptions{
 			Identity: always(m.grid.Role(peer.Submitter, "a")), Root: m.grid.Root(), Dial: m.net.from("a:1"), SharedIdentity: true,
-			AllowsManyConnections: func(id jobs.KeyID) bool { return id == m.peer.id.ID() },
+			AllowsManyConnections: func() bool { return true },
 		}), "p", jobs.KeyID{})
 		before := m.net.dialled()
 		for range 120 {

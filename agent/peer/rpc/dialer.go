@@ -55,9 +55,9 @@ type DialOptions struct {
 	// SharedIdentity is for an identity that many processes use at once, such as a login. The dialer then uses one connection for
 	// calls with and without an expected key ID, and regularly closes it between calls so that the others get their turn.
 	SharedIdentity bool
-	// AllowsManyConnections reports whether a peer rarely refuses a shared identity, so that turns can be longer. It is optional, and
+	// AllowsManyConnections reports whether peers rarely refuse a shared identity, so that turns can be longer. It is optional, and
 	// must not use the dialer.
-	AllowsManyConnections func(jobs.KeyID) bool
+	AllowsManyConnections func() bool
 }
 
 // Dialer keeps one connection to each peer that was called lately, and makes gossip streams. It is safe for

@@ -26,7 +26,7 @@
 // never get one. A Dialer with DialOptions.SharedIdentity therefore has one connection to a peer, and closes it between two calls when
 // its turn is over (share.go). The cost is that a waiting command repeats its TLS handshakes. A turn lasts:
 //
-//   - 10 to 20 s with an older peer or the relay (longTurn);
+//   - 10 to 20 s through the relay (longTurn);
 //   - a minute longer with a peer that allows many connections (turnExtension);
 //   - 0.2 to 0.4 s if the peer has refused a connection in the last five minutes (shortTurn, crowdedFor).
 package rpc

@@ -17,7 +17,7 @@ import (
 const (
 	maxConnections     = 2048 // of peers, and as many of users, so that neither can lock the others out
 	maxByPeer          = 32
-	maxByLogin         = 256 // Each running command has one connection; an older gridctl has two.
+	maxByLogin         = 256 // Each running command has one connection.
 	maxStrangers       = 64  // connections of anonymous and expired callers
 	maxStrangersByHost = 8
 	// Calls that are under way at once, over all connections: each may hold a message of maxMessage before anybody has

@@ -51,7 +51,7 @@ func (d *Dialer) beginTurn(p *pooled, server jobs.KeyID) (end func(), err error)
 		turn = longTurn
 	}
 	duration := turn + rand.N(turn)
-	if turn == longTurn && d.o.AllowsManyConnections != nil && d.o.AllowsManyConnections(server) {
+	if turn == longTurn && d.o.AllowsManyConnections != nil && d.o.AllowsManyConnections() {
 		duration += turnExtension
 	}
 	timer := time.AfterFunc(duration, func() { d.update(p, func() { p.closeWhenIdle = true }) })

@@ -30,7 +30,7 @@
 //   - Only the further run has stalled, or has run far longer than the finished units.
 //   - The further run has resumed or is a copy, and has run without interruption for less than this one, and less than 90 minutes.
 //     Its PC may be free only for a lunch break.
-//   - Either agent is too old to report progress.
+//   - Either agent has not reported its progress yet.
 //
 // Such a run gives up its slot when another job needs it, unless it is itself a resumed one or the further run has stalled. In the third
 // case it does so only once the further run has lasted half as long as this one.
@@ -110,7 +110,7 @@
 //   - With retries: 0, a PC that breaks during a job fails the units that it gets before its first failure is reported. If it is alone,
 //     it does so until it is suspect. With any retries, it can then fail a shard's last one or two units.
 //   - Broken PCs can fail units or get a job held if two of them have succeeded in the shard before and are now alone. The same happens if
-//     three are online before the first success, if the steward has never seen the absent PCs, or if its release lacks these rules.
+//     three are online before the first success, or if the steward has never seen the absent PCs.
 //     gridctl release and gridctl retry recover the job.
 //   - A steward does not know an absent agent's platform, memory or policy. A broken job that only one or two agents can run
 //     therefore waits for the full four days, unless it is cancelled or expires.
@@ -119,14 +119,14 @@
 //
 // If a job's memory limit grows, agents report the bundles that have exceeded a limit, and the most that they can give (memory.go).
 // The steward passes both lessons on with new leases. A bundle that is too large for one agent is reserved for larger ones that have
-// asked about the shard within a day, and its failure on the smaller agent is excused. An older agent counts as the smallest.
+// asked about the shard within a day, and its failure on the smaller agent is excused.
 //
 // Such a bundle waits for at most a day, which outlasts a working day of the larger PC's owner (awaitLargerAgents). A bundle that needs
 // more than an agent gives the job's other units comes last on that agent. One agent after another would otherwise leave slots empty for it.
 //
 // # Runaways and restarts
 //
-// The steward times long units by their lessees' heartbeats, because a killed agent reports nothing, and older agents report no progress
+// The steward times long units by their lessees' heartbeats, because a killed agent reports nothing
 // (runlog.go). From those times it counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It
 // copies the times to the other stewards once a minute (runlog_share.go).
 //

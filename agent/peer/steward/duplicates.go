@@ -60,7 +60,7 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 			silent: s.exchangedAt.Before(since), unknown: g.reportedAt.IsZero(),
 		}
 		if logged := r.runs.runOf(bundle, g.agent); c.unknown && logged != nil {
-			// An older agent reports no progress. The run log's estimate ranks its run, but stops only the copies of an endless loop.
+			// Its agent has not reported progress to this steward. The run log's estimate ranks its run, but stops only the copies of an endless loop.
 			c.running, c.unknown, c.exact = logged.elapsed, copiesHelp, !copiesHelp
 		}
 		c.copy = c.copy && copiesHelp

@@ -46,7 +46,7 @@ func TestFurthestRunWinsWithoutHistory(t *testing.T) {
 	b.expectVerdict(3, progress{running: time.Minute}, stopRun)
 }
 
-func TestOlderAgentsResumedRunIsNotStopped(t *testing.T) {
+func TestResumedRunWithoutReportedProgressIsNotStopped(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	b.lends(1, 1, nil, 0)
 	b.lends(1, 0, nil)

@@ -23,7 +23,7 @@ func newMemoryNeeds() memoryNeeds {
 	return memoryNeeds{outgrown: map[uint64]uint64{}, agents: map[jobs.AgentID]agentMemory{}}
 }
 
-// agentMemory is an agent's last gridv1.AgentMemory. An older agent's capacity is the job's first limit.
+// agentMemory is an agent's last gridv1.AgentMemory.
 type agentMemory struct {
 	limit, capacity uint64
 	reportedAt      time.Time
@@ -40,12 +40,7 @@ func (r *round) recordMemory() {
 		return
 	}
 	needs, report, ceiling := &r.runs.memory, r.ask.memory, r.job.MemoryCeiling
-	if report == nil {
-		needs.agents[r.ask.Agent] = agentMemory{capacity: r.job.Memory, reportedAt: r.now}
-		r.inferOutgrown()
-	} else {
-		needs.agents[r.ask.Agent] = agentMemory{min(report.GetLimitBytes(), ceiling), min(report.GetCapacityBytes(), ceiling), r.now}
-	}
+	needs.agents[r.ask.Agent] = agentMemory{min(report.GetLimitBytes(), ceiling), min(report.GetCapacityBytes(), ceiling), r.now}
 	for _, o := range report.GetOutgrown() {
 		if bundle := o.GetBundle(); r.session.leased[bundle] {
 			needs.outgrown[bundle] = max(needs.outgrown[bundle], min(o.GetLimitBytes(), ceiling))
@@ -53,17 +48,6 @@ func (r *round) recordMemory() {
 	}
 	maps.DeleteFunc(needs.outgrown, func(bundle, _ uint64) bool { return !isOpen(r.ledger, bundle, r.now) })
 	r.runs.changed = r.runs.changed || len(needs.outgrown) > 0
-}
-
-// inferOutgrown finds the bundles that have exceeded the first limit on an older agent, which reports that as a failure.
-func (r *round) inferOutgrown() {
-	sample := r.ask.failureSample // A failed trial is not in the ledger.
-	for bundle := range r.session.leased {
-		sampled := jobs.FailureKind(sample.GetFailure().GetKind()) == jobs.FailureMemory && r.job.BundleOf(sample.GetUnit()) == bundle
-		if sampled || r.ledger.HasOpenFailure(bundle, jobs.FailureMemory) {
-			r.runs.memory.outgrown[bundle] = max(r.runs.memory.outgrown[bundle], r.job.Memory)
-		}
-	}
 }
 
 // isTooSmall reports whether a bundle has exceeded about as much memory as an agent can give it.

@@ -22,31 +22,6 @@ func (b *table) askWithMemory(who int, slots uint32, memory *gridv1.AgentMemory)
 	return b.l.exchange(Ask{Agent: agent(who), Slots: slots, Others: others(b.others), memory: memory}, b.led, b.now)
 }
 
-func TestUnitOutgrowsAnOlderAgent(t *testing.T) {
-	upgraded := &gridv1.AgentMemory{CapacityBytes: 8 << 30}
-	failed := func() *table {
-		b := newGrowingTable(t, 2)
-		b.askWithMemory(3, 0, upgraded)
-		b.lends(1, 2, nil, 0, 1)
-		b.done(1, 0)
-		b.report(1, 1, true)
-		b.lends(1, 1, nil)
-		b.l.runs.sequence++
-		b.l.runs = runLogFromProto(b.l.runs.toProto(), b.m) // as after a change of stewards
-		b.after(10*time.Minute).lends(2, 1, nil)
-		if n := b.l.runTimes(b.led, b.now).GetAwaitingMemory(); n != 1 {
-			t.Errorf("%d bundles are reported to wait for memory", n)
-		}
-		return b
-	}
-	if got := failed().askWithMemory(3, 1, upgraded); len(got.lend) != 1 || got.lend[0].Attempt != 0 || len(got.outgrown) != 1 {
-		t.Errorf("got %+v, expected the same attempt with more memory", got)
-	}
-	if lend, _ := failed().after(awaitLargerAgents).ask(2, 1); len(lend) != 1 || lend[0].Attempt != 1 {
-		t.Errorf("without the upgraded agent: got %+v, expected an ordinary retry", lend)
-	}
-}
-
 func TestOutgrownBundleGoesToAnAgentWithAHigherLimit(t *testing.T) {
 	b, fresh := newGrowingTable(t, 3), &gridv1.AgentMemory{CapacityBytes: 8 << 30}
 	b.askWithMemory(1, 1, fresh)

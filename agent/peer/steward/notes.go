@@ -309,7 +309,7 @@ func (s *Steward) Notes(req *gridv1.NotesRequest, stream grpc.ServerStreamingSer
 }
 
 // NotesOf asks another steward of a shard what it was told of checkpoints, and what it has lent. Nothing is verified here;
-// the numbers are bounded. A steward of a version that keeps this to itself says nothing.
+// the numbers are bounded.
 func NotesOf(ctx context.Context, conn grpc.ClientConnInterface, shard jobs.ShardID) (*gridv1.NotesReply, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // where it has more than is taken
@@ -322,7 +322,7 @@ func NotesOf(ctx context.Context, conn grpc.ClientConnInterface, shard jobs.Shar
 	for len(out.GetCheckpoints()) < maxLearned {
 		reply, err := stream.Recv()
 		switch {
-		case errors.Is(err, io.EOF) || jobs.KindOf(err) == jobs.Unsupported:
+		case errors.Is(err, io.EOF):
 			return out, nil
 		case err != nil:
 			return out, err

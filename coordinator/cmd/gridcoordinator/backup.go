@@ -99,11 +99,8 @@ func askSnapshot(ctx context.Context, state string) (folder string, err error) {
 		folder = reply.GetFolder()
 		return err
 	})
-	switch {
-	case errors.Is(err, node.ErrNotRunning):
+	if errors.Is(err, node.ErrNotRunning) {
 		err = jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the coordinator has just stopped"), "try again")
-	case jobs.KindOf(err) == jobs.Unsupported:
-		err = jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the running coordinator is an older version"), "stop it for the backup; jobs keep running")
 	}
 	return folder, err
 }

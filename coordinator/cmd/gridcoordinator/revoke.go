@@ -94,11 +94,6 @@ func checkKeyDigits(key string) error {
 }
 
 func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
-	if req.GetToken() != "" || req.GetLeft() { // An older coordinator would ignore these.
-		if _, err := callTokens(cmd.Context(), state, gridv1.TokensClient.Keys, &gridv1.KeyListRequest{}); jobs.KindOf(err) == jobs.Unsupported {
-			return err
-		}
-	}
 	var reply *gridv1.RevokeReply
 	err := node.WithControl(cmd.Context(), state, func(ctx context.Context, c gridv1.ControlClient) error {
 		ctx, cancel := context.WithTimeout(ctx, revokeTimeout)

@@ -67,10 +67,7 @@ func newToken() *cobra.Command {
 		if err := errors.Join(err, closeState(dir)); err != nil {
 			return err
 		}
-		registered, err := callTokens(cmd.Context(), *state, gridv1.TokensClient.Register, &gridv1.TokenRequest{Token: text, Mail: address})
-		if err == nil && registered.GetMail() != address {
-			err = errOlderCoordinator(*state)
-		}
+		_, err = callTokens(cmd.Context(), *state, gridv1.TokensClient.Register, &gridv1.TokenRequest{Token: text, Mail: address})
 		switch {
 		case err != nil && spec.Uses > 1: // the list must show every shared token
 			return fmt.Errorf("register a token with --uses: %w", err)
@@ -157,16 +154,8 @@ func callCoordinator(ctx context.Context, state string, timeout time.Duration, c
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := node.WithSelf(state, func(conn grpc.ClientConnInterface) error { return call(ctx, conn) })
-	switch {
-	case errors.Is(err, node.ErrNotRunning):
+	if errors.Is(err, node.ErrNotRunning) {
 		err = jobs.WithHint(errNotRunning, "%s", program.HowToStart("gridcoordinator", state))
-	case jobs.KindOf(err) == jobs.Unsupported:
-		err = errOlderCoordinator(state)
 	}
 	return err
-}
-
-func errOlderCoordinator(state string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the running coordinator is an older version"),
-		"to finish the upgrade, %s", program.InstallationOf("gridcoordinator", state).HowToRestart())
 }

@@ -33,9 +33,8 @@ type Options struct {
 	GossipKeys [][]byte
 	// PacketKey returns the rotating gossip key for an agent.
 	PacketKey func(jobs.AgentID) (*gridv1.PacketKey, error)
-	// Enrolled adds an agent to the inventory, and Offline returns the agents in it that are off.
+	// Enrolled adds an agent to the inventory.
 	Enrolled func(jobs.AgentID, *gridv1.MachineDetails) error
-	Offline  func() []peer.Member
 	// TokensSince is when the list of used tokens began to be kept: none of before is taken. Zero: with the grid.
 	TokensSince time.Time
 	// Rollback voids the tokens from before a restored snapshot.

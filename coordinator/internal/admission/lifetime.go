@@ -7,9 +7,6 @@ import (
 )
 
 // checkLifetime applies max_keep_days.
-//
-// Older clients ask for manifest.DefaultKeep whatever the maximum is. The coordinator cannot shorten a signed lifetime, and it makes
-// no exception for them, because the maximum may be the site's rule for how long data stays on its PCs.
 func (s *Service) checkLifetime(m *manifest.Manifest) error {
 	keep, limit := m.Expires.Sub(m.Created), s.o.Config.maxKeep()
 	if keep <= limit {
@@ -19,10 +16,6 @@ func (s *Service) checkLifetime(m *manifest.Manifest) error {
 		return err
 	}
 	err := jobs.Errorf(jobs.Denied, "keep: %s, this grid admits at most %s", terms.Keep(keep), terms.Keep(limit))
-	if keep == manifest.DefaultKeep {
-		return jobs.WithHint(err, "set keep: %s in job.yaml, or pass that to --keep; if you set no lifetime, upgrade gridctl or the Python package, "+
-			"which then follow the grid's max_keep_days", terms.Keep(limit))
-	}
 	return jobs.WithHint(err, "choose %s or less, or ask the operator to raise max_keep_days in %s", terms.Keep(limit), ConfigFile)
 }
 

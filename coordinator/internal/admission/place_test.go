@@ -60,7 +60,6 @@ func newPlace(t *testing.T) *place {
 		Members: func() []peer.Member { return p.members }, GossipKeys: [][]byte{[]byte("gossip key")},
 		PacketKey:    func(jobs.AgentID) (*gridv1.PacketKey, error) { return &gridv1.PacketKey{}, nil },
 		Enrolled:     func(jobs.AgentID, *gridv1.MachineDetails) error { return nil },
-		Offline:      func() []peer.Member { return nil },
 		AdmitToGroup: func(*manifest.Manifest, identity.Caller) error { return nil },
 		EarlierKeys:  func() map[jobs.KeyID]*gridv1.KeyEntry { return nil },
 		Count:        func(records.Job) throughput.Count { return throughput.Count{} },
@@ -83,6 +82,7 @@ func (p *place) restart() {
 	var err error
 	p.options.Rollback, err = rollback.New(rollback.Options{
 		Store: p.options.Store, Key: p.options.Identity().Key, Members: p.options.Members, Log: p.options.Log,
+		Exchange: func(context.Context, peer.Member, []byte) ([]byte, error) { return nil, nil },
 	})
 	if err != nil {
 		p.t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 )
 
 // checkRetry refuses a retry if a live retry that its submitter did not know of has some of the same units. known lists the IDs
-// of the original job and its retries; older clients send none. The caller holds s.retrying.
+// of the original job and its retries. A verification job sends none. The caller holds s.retrying.
 func (s *Service) checkRetry(id jobs.JobID, m *manifest.Manifest, known [][]byte) error {
 	if len(known) == 0 {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -21,23 +20,13 @@ type JobTable struct {
 	Limit          int
 	// Unfinished is set for the limit that archived jobs do not count against.
 	Unfinished bool
-	// OlderAgents names the agents that cannot archive jobs, if there are any.
-	OlderAgents error
 }
 
 // jobTables returns the limit on all live jobs, and that on the jobs in each peer's memory.
-//
-// An older agent keeps all live jobs in memory, so it lowers the first limit to the second. But one that appears when the pool has
-// far more jobs already must not lock everybody out.
-func jobTables(all records.Totals, unarchived []records.Job, agents []peer.Member) []JobTable {
-	live := JobTable{Totals: all, Limit: maxLiveJobs}
-	live.OlderAgents = peer.RequireStewards(agents, peer.RevisionArchive, fmt.Sprintf("keeping more than %d jobs", records.MaxJobs))
-	if live.OlderAgents != nil && !all.OverfillsOlderPeers() {
-		live.Limit = records.MaxJobs
-	}
+func jobTables(all records.Totals, unarchived []records.Job) []JobTable {
 	inMemory := JobTable{Limit: records.MaxJobs, Unfinished: true}
 	inMemory.AddJobs(unarchived...)
-	return []JobTable{live, inMemory}
+	return []JobTable{{Totals: all, Limit: maxLiveJobs}, inMemory}
 }
 
 // JobTables returns the pool's limits, for admission and status.
@@ -46,7 +35,7 @@ func (s *Service) JobTables() ([]JobTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jobTables(totals, s.o.Store.UnarchivedJobs(), append(s.o.Members(), s.o.Offline()...)), nil
+	return jobTables(totals, s.o.Store.UnarchivedJobs()), nil
 }
 
 // JobTable returns the fullest of the JobTables.
@@ -63,20 +52,15 @@ func (t JobTable) fill() float64 { return float64(t.Jobs) / float64(t.Limit) }
 // Problem tells the operator what to do about the table, or is empty. The alert IdlegridJobTableFilling has the same threshold. It
 // is low, because a shorter lifetime takes days to have an effect.
 func (t JobTable) Problem() string {
-	filling := fmt.Sprintf("the pool keeps %d of at most %d jobs, and refuses new ones at that limit: lower max_keep_days in %s, so that new jobs expire sooner",
-		t.Jobs, t.Limit, ConfigFile)
 	switch {
-	case t.OlderAgents != nil && t.OverfillsOlderPeers():
-		return fmt.Sprintf("the pool keeps %d jobs, so older agents may miss new ones: %v", t.Jobs, t.OlderAgents)
 	case t.fill() <= 0.6:
 		return ""
 	case t.Unfinished:
 		return fmt.Sprintf("the pool has %d of at most %d unfinished jobs, and refuses new ones at that limit: have submitters seal or cancel jobs, "+
 			"or lower max_jobs_per_submitter in %s", t.Jobs, t.Limit, ConfigFile)
-	case t.OlderAgents != nil:
-		return fmt.Sprintf("%s; %v", filling, t.OlderAgents)
 	}
-	return filling
+	return fmt.Sprintf("the pool keeps %d of at most %d jobs, and refuses new ones at that limit: lower max_keep_days in %s, so that new jobs expire sooner",
+		t.Jobs, t.Limit, ConfigFile)
 }
 
 // checkJobShare refuses a job that would take too much of the pool's job table.
@@ -94,10 +78,7 @@ func checkJobShare(m *manifest.Manifest, table JobTable, guaranteed int) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool has %d of at most %d unfinished jobs, and %d are this submitter's", table.Jobs, table.Limit, own),
 			"seal or cancel jobs; they stop counting about a minute later")
 	}
-	reason := "sealed and cancelled jobs count until they expire"
-	if table.OlderAgents != nil {
-		reason += ", and the operator can make far more room by upgrading all agents"
-	}
+	const reason = "sealed and cancelled jobs count until they expire"
 	if free <= 0 {
 		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool keeps %d jobs, the limit; %s", table.Jobs, reason),
 			"the next one expires at %s", wording.ZonedMinute(next))

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -50,25 +49,20 @@ func TestBusySubmittersCannotFillTheJobTable(t *testing.T) {
 	}
 }
 
-func TestOnlyOlderAgentsMakeArchivedJobsCount(t *testing.T) {
+func TestArchivedJobsCountOnlyAgainstTheLargerLimit(t *testing.T) {
 	m := &manifest.Manifest{Submitter: jobs.KeyID{1}}
 	for _, c := range []struct {
-		live, unfinished, revision int
-		refusal, problem           string
+		live, unfinished int
+		refusal, problem string
 	}{
-		{140_000, 100, peer.Revision, "", ""},
-		{maxLiveJobs - 1, 100, peer.Revision, "", "lower max_keep_days"},
-		{maxLiveJobs, 100, peer.Revision, "the pool keeps 250000 jobs", "lower max_keep_days"},
-		{20_000, records.MaxJobs, peer.Revision, "10000 unfinished jobs", "seal or cancel"},
-		{6000, 100, peer.RevisionWake, "", ""},
-		{records.MaxJobs, 100, peer.RevisionWake, "the pool keeps 10000 jobs", "needs a newer gridagent"},
-		{records.MaxJobs + 60, 100, peer.RevisionWake, "the pool keeps 10060 jobs", "needs a newer gridagent"},
-		{140_000, 100, peer.RevisionWake, "", "older agents may miss"},
+		{140_000, 100, "", ""},
+		{maxLiveJobs - 1, 100, "", "lower max_keep_days"},
+		{maxLiveJobs, 100, "the pool keeps 250000 jobs", "lower max_keep_days"},
+		{20_000, records.MaxJobs, "10000 unfinished jobs", "seal or cancel"},
 	} {
 		unfinished := slices.Repeat([]records.Job{{Manifest: &manifest.Manifest{}}}, c.unfinished)
-		agents := []peer.Member{{Role: peer.Agent, Class: peer.Laptop, Revision: c.revision}}
 		var refusal, problem string
-		for _, table := range jobTables(records.Totals{Jobs: c.live}, unfinished, agents) {
+		for _, table := range jobTables(records.Totals{Jobs: c.live}, unfinished) {
 			if err := checkJobShare(m, table, 100); err != nil {
 				refusal += err.Error()
 			}

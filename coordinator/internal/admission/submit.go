@@ -113,11 +113,6 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 	if err := s.o.AdmitToGroup(m, who); err != nil {
 		return nil, err
 	}
-	if m.MaxFailures > 0 {
-		if err := peer.RequireStewards(append(s.o.Members(), s.o.Offline()...), peer.RevisionControl, "max_failures"); err != nil {
-			return nil, err
-		}
-	}
 	return m, cmp.Or(s.o.Config.admit(m, now), s.checkLifetime(m))
 }
 

@@ -12,7 +12,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -76,16 +75,6 @@ func TestOldOrDamagedTokenEntriesCountAsUsed(t *testing.T) {
 		_, _, err := p.enrol(t.Context(), token)
 		refused(t, err, jobs.Denied, "used already")
 	}
-}
-
-func TestOldAgentsThatAreOffAreNamed(t *testing.T) {
-	p := newPlace(t)
-	p.options.Offline = func() []peer.Member {
-		return []peer.Member{{ID: jobs.AgentID{0xab}, Role: peer.Agent, Class: peer.Office}}
-	}
-	p.restart()
-	_, err := p.submit(p.job("limited", func(m *manifest.Manifest) { m.MaxFailures = 1 }))
-	refused(t, err, jobs.Unsupported, "needs a newer gridagent on ab000000 (off)")
 }
 
 func TestMailAddressPassesFromTheTokenToTheKeyOnce(t *testing.T) {

@@ -58,7 +58,7 @@ func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer rec
 		keepers = append(keepers, shard.GetKeepers()...)
 	}
 	for _, m := range records.Keepers(keepers, r.members) {
-		if r.hung[m.ID] || m.Revision < peer.RevisionArchive { // A keeper may have been downgraded.
+		if r.hung[m.ID] {
 			continue
 		}
 		if err := r.send(ctx, m, offer); err != nil {
@@ -100,7 +100,7 @@ func (r round) countShard(ctx context.Context, shard jobs.ShardID) *gridv1.Shard
 	stewards := peer.Stewards(shard, r.members)
 	counts := make([]*gridv1.ShardTally, len(stewards))
 	for i, m := range stewards {
-		if r.hung[m.ID] || m.Revision < peer.RevisionArchive {
+		if r.hung[m.ID] {
 			continue
 		}
 		var err error
@@ -126,7 +126,7 @@ func (r round) countShard(ctx context.Context, shard jobs.ShardID) *gridv1.Shard
 
 // keeperIDs adds an always-on agent to keepers that have none, so that the reports stay readable at night.
 func (r round) keeperIDs(shard jobs.ShardID, keepers []peer.Member) (ids [][]byte) {
-	isServer := func(m peer.Member) bool { return m.Class == peer.AlwaysOn && m.Revision >= peer.RevisionArchive }
+	isServer := func(m peer.Member) bool { return m.Class == peer.AlwaysOn }
 	if !slices.ContainsFunc(keepers, isServer) {
 		servers := peer.Stewards(shard, slices.DeleteFunc(slices.Clone(r.members), func(m peer.Member) bool { return !isServer(m) }))
 		keepers = append(keepers, servers[:min(1, len(servers))]...)

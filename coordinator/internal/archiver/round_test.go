@@ -128,32 +128,16 @@ func TestHungKeeperDoesNotKeepARecountFromTheOthers(t *testing.T) {
 	}
 }
 
-func TestOlderAgentsNeitherCountNorGetARecount(t *testing.T) {
-	withShardedJob(t, 3, func(s *shardedJob) {
-		s.count([3]int{1, 1, 1}, 1, 1, 1)
-		agents := s.Agents()
-		agents[0].Revision = peer.RevisionArchive - 1
-		s.SetAgents(agents)
-		s.count([3]int{2, 1, 1}, 2, 1, 1)
-		if s.expectKeepers(0, agents[1:]); s.pushes[agents[0].ID] > 0 {
-			t.Error("the older keeper got a tally")
-		}
-		agents[1].Revision = peer.RevisionArchive - 1
-		s.SetAgents(agents)
-		s.count([3]int{3, 3, 3}, 2, 1, 1)
-	})
-}
-
 func TestOneKeeperIsAlwaysOn(t *testing.T) {
-	member := func(id byte, class peer.Class, revision int) peer.Member {
-		return peer.Member{ID: jobs.AgentID{id}, Role: peer.Agent, Class: class, Reachable: true, Revision: revision}
+	member := func(id byte, class peer.Class) peer.Member {
+		return peer.Member{ID: jobs.AgentID{id}, Role: peer.Agent, Class: class, Reachable: true}
 	}
-	pc, older := member(1, peer.Office, peer.Revision), member(2, peer.AlwaysOn, peer.RevisionArchive-1)
-	server, other := member(3, peer.AlwaysOn, peer.Revision), member(4, peer.AlwaysOn, peer.Revision)
+	pc, otherPC := member(1, peer.Office), member(2, peer.Office)
+	server, other := member(3, peer.AlwaysOn), member(4, peer.AlwaysOn)
 	for name, c := range map[string]struct{ agreed, others, want []peer.Member }{
-		"a server is added":    {[]peer.Member{pc}, []peer.Member{older, server}, []peer.Member{pc, server}},
-		"a server has agreed":  {[]peer.Member{pc, server}, []peer.Member{other}, []peer.Member{pc, server}},
-		"only an older server": {[]peer.Member{pc}, []peer.Member{older}, []peer.Member{pc}},
+		"a server is added":   {[]peer.Member{pc}, []peer.Member{otherPC, server}, []peer.Member{pc, server}},
+		"a server has agreed": {[]peer.Member{pc, server}, []peer.Member{other}, []peer.Member{pc, server}},
+		"there is no server":  {[]peer.Member{pc}, []peer.Member{otherPC}, []peer.Member{pc}},
 	} {
 		got := round{members: slices.Concat(c.agreed, c.others)}.keeperIDs(jobs.ShardID{}, c.agreed)
 		if len(got) != len(c.want) || len(records.Keepers(got, c.want)) != len(got) {

@@ -117,7 +117,7 @@ func (t *tally) countReport(offer records.Offer) error {
 	}
 	for _, bundle := range report.Bundles {
 		for _, unit := range bundle.Units {
-			// Older stewards accept a stop that no Stop record has requested. It counts like any other failure.
+			// A stored report may have a stop that no Stop record has requested. It counts like any other failure.
 			if !ledger.IsStopped(unit.Failure) || !t.isStopped(unit.Unit) || !unit.Outcome.IsZero() {
 				t.units[report.Author]++
 			}

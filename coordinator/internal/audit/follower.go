@@ -90,7 +90,7 @@ func (f *Follower) catchUp(ctx context.Context) {
 
 // logUnarchived logs the records of the jobs that are not archived, the submissions first.
 func (f *Follower) logUnarchived() error {
-	ids, err := f.grid.Store.Query().IDs(records.Scope{Unarchived: true})
+	ids, err := f.grid.Store.Query().IDs(records.Scope{})
 	if err != nil {
 		return err
 	}

@@ -67,9 +67,7 @@ func (s *session) listUnfinished(ctx context.Context, list *Unfinished, known ma
 	if err != nil {
 		return s.unavailable(ctx, "the unfinished units", err)
 	}
-	if list.Unfinished = units; units.Untimed {
-		list.Problem = job.UntimedText
-	}
+	list.Unfinished = units
 	for _, u := range units.Units {
 		values, isKnown := known[u.Number]
 		if !isKnown && !s.job.Manifest().IsEncrypted() {

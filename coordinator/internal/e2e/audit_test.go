@@ -11,12 +11,7 @@ import (
 func TestAuditWithReleasedAgents(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	forEachRelease(t, releases, func(t *testing.T, commit string) {
-		testAudit(t, releasedGrid(t, commit, 2))
-	})
-}
-
-func testAudit(t *testing.T, g *grid) {
+	g := releasedGrid(t, 2)
 	released, state := g.programs, g.coordinator.state
 	audit := func(filter ...string) output {
 		g.programs = ""

@@ -44,7 +44,7 @@ func TestBadDayOfAPool(t *testing.T) {
 func TestBadDayOfAMixedPool(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	released := releasedPrograms(t, seventhRelease)
+	released := releasedPrograms(t)
 	p, f := newLANPool(t, 20*time.Minute), &figures{}
 	p.startAgents(smallestPool, released, "")
 	defer f.print()

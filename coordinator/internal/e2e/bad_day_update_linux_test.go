@@ -20,19 +20,8 @@ func TestBadDayOfAnUpdate(t *testing.T) {
 	})
 	t.Run("mixed", func(t *testing.T) {
 		t.Parallel()
-		released := releasedPrograms(t, seventhRelease)
+		released := releasedPrograms(t)
 		breakTheLastPC(t, released, "", released, "").finish()
-	})
-	// A released agent that is the only steward may rule its own failures final. Those units must succeed in a retry.
-	t.Run("released", func(t *testing.T) {
-		t.Parallel()
-		released := releasedPrograms(t, seventhRelease)
-		j := breakTheLastPC(t, "", released, "", released)
-		if <-j.ended; j.err != nil {
-			t.Logf("%d units have failed: %v", j.g.status(j.id.String()).Failed, j.err)
-			j.g.must("gridctl", "retry", j.id.String(), "--wait", "-d", j.resultsFolder())
-		}
-		j.checkResults()
 	})
 }
 

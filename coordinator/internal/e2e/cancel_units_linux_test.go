@@ -33,26 +33,3 @@ func TestParallelDeliversItsOtherResultsAfterAUnitIsStopped(t *testing.T) {
 		t.Errorf("got %+v", out)
 	}
 }
-
-// A released agent runs the unit, and a released gridctl waits for it. The stated timeout would allow retries.
-func TestStopEndsAUnitOnAReleasedAgent(t *testing.T) {
-	testenv.Nightly(t)
-	t.Parallel()
-	g := emptyGridOf(t, 6*time.Minute, releasedPrograms(t, sixthRelease))
-	g.coordinator.start()
-	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
-	nativeGridOf(g, 1)
-	g.submit(g.nativeJob("hangs", "sh -c 'echo started; sleep 3600'", 1, "timeout: 5h"))
-	g.awaitOutput("hangs", "0", "started")
-	g.upgrade()
-	g.exits(1, "gridctl", "cancel", "hangs", "--unit", "0").says(t, "needs a newer gridagent")
-	g.addAgent(always, "--cores", "1") // It runs no native units.
-	g.awaitEligible(2)
-	g.must("gridctl", "cancel", "hangs", "--unit", "0").says(t, "older gridagent")
-	g.programs = releasedPrograms(t, sixthRelease)
-	g.exits(3, "gridctl", "results", "hangs", "--wait").says(t, ledger.StoppedText)
-
-	upgraded := g.agents[1] // Its state folder now has a record that the release does not know.
-	g.switchTo(g.programs, upgraded)
-	g.exits(3, "gridctl", "wait", "hangs")
-}

@@ -130,7 +130,7 @@ func (g *grid) awaitCheckpoint(id jobs.JobID) *daemon {
 func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, members, outsiders := canaryGrid(t, "", releasedPrograms(t, firstRelease), releasedPrograms(t, newestRelease))
+	g, members, outsiders := canaryGrid(t, "", releasedPrograms(t))
 	c, leaked := newCanaries(), map[string]string{}
 	id := g.submit(g.writeCanaryJob("secret", c, "group: finance"))
 	runner := g.awaitCheckpoint(id)
@@ -190,7 +190,7 @@ func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, _, outsiders := canaryGrid(t, releasedPrograms(t, firstRelease), releasedPrograms(t, newestRelease))
+	g, _, outsiders := canaryGrid(t, "", releasedPrograms(t))
 	c, leaked := newCanaries(), map[string]string{}
 	g.awaitCheckpoint(g.submit(g.writeCanaryJob("open", c, "")))
 	g.findCanaries(leaked, c, outsiders...)
@@ -198,37 +198,5 @@ func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	g.findCanaries(leaked, c, outsiders...)
 	if len(leaked) != len(c) {
 		t.Errorf("found only the canaries of %v", slices.Sorted(maps.Keys(leaked)))
-	}
-}
-
-func TestReleasedAgentsInAGroupNeverRunItsJobs(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	for _, commit := range []string{firstRelease, secondRelease} {
-		t.Run(commit[:7], func(t *testing.T) { testReleasedAgentsInAGroup(t, releasedPrograms(t, commit)) })
-	}
-}
-
-func testReleasedAgentsInAGroup(t *testing.T, programs string) {
-	g, members, others := canaryGrid(t, releasedPrograms(t, firstRelease), programs)
-	released := others[1:]
-	for _, d := range members {
-		d.stop()
-	}
-	g.as(operator, func() {
-		g.must("gridctl", "group", "add", "finance", released[0].addresses().ID, released[1].addresses().ID).says(t, "too old on 2 of the 4 machines")
-	})
-	g.awaitSeen(2, others...)
-	id := g.submit(g.job("secret", 4, 1000, "group: finance\n"))
-	g.must("gridctl", "submit", g.job("ordinary", 20, 1000, ""), "--wait") // They have had their chance by now.
-	if reports := g.reports(released[0], id); len(reports)+len(g.reports(released[1], id)) > 0 {
-		t.Errorf("released agents ran the job: %v", reports)
-	}
-	members[0].start()
-	g.must("gridctl", "results", "secret", "--wait", "--seal=false", "-d", "results")
-
-	g.programs = releasedPrograms(t, secondRelease)
-	if out := g.run("gridctl", "results", "secret", "--seal", "-d", "old-results"); out.code == 0 {
-		t.Errorf("a released gridctl takes ciphertext for results: %+v", out)
 	}
 }

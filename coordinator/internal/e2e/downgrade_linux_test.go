@@ -21,41 +21,20 @@ func (g *grid) runJobOnAll(name string) {
 	}
 }
 
-// TestRollback goes back to each release that is newer than the one in TestUpgradeAndDowngrade, with the same state folders.
-func TestRollback(t *testing.T) {
-	testenv.Nightly(t)
-	t.Parallel()
-	forEachRelease(t, releases[slices.Index(releases, secondRelease)+1:], func(t *testing.T, commit string) {
-		g := releasedGrid(t, commit, 2)
-		released := g.programs
-		g.must("gridctl", "run", g.job("plain", 20, 1, ""), "-d", "expected")
-		g.upgrade(append([]*daemon{g.coordinator}, g.agents...)...)
-		g.must("gridctl", "wait", g.submit(g.job("upgraded", 20, 1, "")).String())
-		g.switchTo(released, g.agents...)
-		g.switchTo(released, g.coordinator)
-		g.must("gridctl", "results", "upgraded", "--wait", "-d", "upgraded-results")
-		g.sameUnits("upgraded-results", "expected")
-		g.runJobOnAll("rolled-back")
-	})
-}
-
-// TestUpgradeAndDowngrade upgrades in the documented order, uses features that the second release lacks, goes back in the
-// reverse order with the same state folders, and upgrades again.
+// TestUpgradeAndDowngrade upgrades in the documented order, goes back in the reverse order with the same state folders and
+// waiting jobs, and upgrades again.
 func TestUpgradeAndDowngrade(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, secondRelease, 2)
+	g := releasedGrid(t, 2)
 	released, state := g.programs, g.coordinator.state
 	admin := func(args ...string) output { return g.must("gridcoordinator", append(args, "--state", state)...) }
 	g.as(operator, func() { g.must("gridctl", "login", g.token("--role", "operator", "--owner", operator)) })
 	g.must("gridctl", "run", g.job("plain", 20, 1, ""), "-d", "expected")
 	g.programs = ""
 	g.needSandbox()
-	g.exits(1, "gridcoordinator", "backup", "--state", state, "before.tar").says(t, "older version", "stop it for the backup")
-	g.coordinator.flags = append(g.coordinator.flags, "--listen", g.coordinator.addresses().Grid)
-	g.coordinator.stop()
 	admin("backup", "before.tar")
-	g.coordinator.start()
+	g.upgrade(g.coordinator)
 
 	g.programs = released
 	g.runJobOnAll("new-coordinator")
@@ -95,36 +74,26 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 	g.submit(g.job("waiting-plain", 20, 1, ""))
 
 	g.switchTo(released, g.agents...)
+	g.switchTo(released, g.coordinator)
 	for _, a := range g.agents {
 		g.must("gridagent", "resume", "--state", a.state)
 	}
-	g.runJobOnAll("old-agents")
-	g.switchTo(released, g.coordinator)
 	g.runJobOnAll("old-coordinator")
 	g.must("gridctl", "results", "waiting-plain", "--wait", "-d", "waiting-plain-results")
 	g.sameUnits("waiting-plain-results", "expected")
-	for _, name := range []string{"waiting-confidential", "waiting-packed"} {
-		if s := g.status(name); s.Accepted+s.Failed > 0 {
-			t.Errorf("the second release ran units of %s: %+v", name, s)
-		}
+	for _, name := range []string{"confidential", "packed"} {
+		g.must("gridctl", "results", "waiting-"+name, "--wait", "-d", "waiting-"+name+"-results")
 	}
-	g.exits(3, "gridctl", "results", "confidential", "-d", "unreadable").says(t, "0 of 3 units accepted")
-	g.must("gridctl", "results", "packed", "-d", "packed-old")
 	g.must("gridctl", "results", "new-gridctl", "-d", "new-gridctl-results")
 	g.as("bob", func() { g.exits(1, "gridctl", "submit", g.job("revoked", 1, 1, "")) })
 	g.as("carol", func() {
 		g.exits(1, "gridctl", "login", usedToken).says(t, "used already")
 		g.must("gridctl", "login", g.token("--role", "submitter", "--owner", "carol"))
 	})
-	g.programs = ""
-	for _, name := range []string{"confidential", "packed"} {
-		g.must("gridctl", "results", name, "-d", name+"-results")
-	}
-	g.sameUnits("packed-old", "packed-results")
 
 	g.upgrade(append([]*daemon{g.coordinator}, g.agents...)...)
 	for _, name := range []string{"confidential", "packed"} {
-		g.must("gridctl", "results", "waiting-"+name, "--wait", "-d", "waiting-"+name+"-results")
+		g.must("gridctl", "results", name, "-d", name+"-results")
 		g.sameUnits("waiting-"+name+"-results", name+"-results")
 	}
 	g.must("gridctl", "group", "list").printed(t, "^finance ")
@@ -136,7 +105,7 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 		t.Errorf("the downgrade is taken for a restore:\n%s", status)
 	}
 
-	// The second release also starts on a restored backup, and refuses the tokens that it has forgotten.
+	// The release also starts on a restored backup, and refuses the tokens that it has forgotten.
 	g.coordinator.stop()
 	if err := os.Rename(state, g.path("upgraded")); err != nil {
 		t.Fatal(err)

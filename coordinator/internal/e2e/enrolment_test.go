@@ -153,7 +153,7 @@ func TestRenumberedCoordinator(t *testing.T) {
 func TestReleasedAgentsAcrossRotation(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, firstRelease, 3)
+	g := releasedGrid(t, 3)
 	released, upgraded, on, off := g.programs, g.agents[0], g.agents[1], g.agents[2]
 	g.coordinator.flags = []string{"--dns-name", "localhost"}
 	g.upgrade(g.coordinator, upgraded)
@@ -172,8 +172,4 @@ func TestReleasedAgentsAcrossRotation(t *testing.T) {
 	g.programs = ""
 	g.must("gridctl", "submit", g.job("mixed", 8, 1, ""), "--wait")
 	g.awaitEligible(4)
-	g.must("gridcoordinator", "status", "--state", g.coordinator.state).printed(t, "still accepted by 3 old agents")
-	g.becomeOperator()
-	g.must("gridctl", "nodes", "--all").says(t, "4 machines enrolled", "no details from 3 machines")
-	g.exits(1, "gridctl", "drain", g.idOf(on).Short()).says(t, "needs a newer gridagent")
 }

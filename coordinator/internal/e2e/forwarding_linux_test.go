@@ -17,12 +17,12 @@ import (
 )
 
 // TestForwardingBesideRelease passes inputs along chains of replicas in pools that mix this tree's programs with those of the
-// first release that forwards.
+// last release.
 func TestForwardingBesideRelease(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const current = ""
-	released := releasedPrograms(t, fourthRelease)
+	released := releasedPrograms(t)
 	for _, c := range []struct {
 		name        string
 		coordinator string // and gridctl

@@ -41,24 +41,6 @@ func TestNewDesktopPreventsSleepOnlyWhileItHasWork(t *testing.T) {
 	g.until("the PC may sleep after the work", maySleep)
 }
 
-func TestUpgradedDesktopStillSleeps(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	g := releasedGrid(t, sixthRelease, 0)
-	p := g.joinPC(office, "")
-	logind := p.startWithLogind(t)
-	g.upgrade(g.coordinator, p.agent)
-	g.must("gridagent", "join", "--state", p.agent.state, g.token("--class", office)).printed(t, "nothing changed")
-	g.submit(g.job("endless", 1, 4_000_000_000_000, ""))
-	p.works("it has a job")
-	g.must("gridagent", "policy", "show", "--state", p.agent.state).printed(t, `keep_awake +false +built in`)
-	if logind.hasSleepLock("block") {
-		t.Error("the upgraded PC prevents sleep")
-	}
-	g.must("gridagent", "join", "--state", p.agent.state, "--keep-awake")
-	g.until("the operator's remedy applies", func() bool { return logind.hasSleepLock("block") })
-}
-
 func TestJoinSetsKeepAwakeOnlyOnce(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t)

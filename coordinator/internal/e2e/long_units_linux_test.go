@@ -62,16 +62,3 @@ func TestQuickJobPausesALongUnit(t *testing.T) {
 		t.Errorf("the agent's log:\n%s", log)
 	}
 }
-
-func TestReleasedAgentRunsAJobWithDefaultLimits(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	g := nativeGridOf(releasedGrid(t, fifthRelease, 0), 1)
-	for _, upgraded := range [][]*daemon{nil, {g.coordinator}} {
-		g.upgrade(upgraded...)
-		out := g.must("gridctl", "parallel", "echo", ":::", "ran")
-		if warned := strings.Contains(out.stderr, "only 1 GiB and 10m0s"); out.stdout != "ran\n" || warned != (upgraded == nil) {
-			t.Errorf("with %d upgraded daemons: %+v", len(upgraded), out)
-		}
-	}
-}

@@ -60,18 +60,17 @@ func TestMakeOverParallel(t *testing.T) {
 	for name, c := range map[string]struct {
 		suite                 func(testing.TB)
 		commands, earlierJobs int
-		release               string
 		releasedCoordinator   bool
 	}{
-		"small":                {suite: testenv.Slow, commands: 4, earlierJobs: 3, release: newestRelease},
-		"full":                 {suite: testenv.Nightly, commands: 48, earlierJobs: 1000, release: fifthRelease},
-		"released coordinator": {suite: testenv.Nightly, commands: 60, earlierJobs: 3, release: fifthRelease, releasedCoordinator: true},
+		"small":                {suite: testenv.Slow, commands: 4, earlierJobs: 3},
+		"full":                 {suite: testenv.Nightly, commands: 48, earlierJobs: 1000},
+		"released coordinator": {suite: testenv.Nightly, commands: 60, earlierJobs: 3, releasedCoordinator: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.suite(t)
 			t.Parallel()
 			needPrograms(t, "make")
-			g := releasedGrid(t, c.release, 0)
+			g := releasedGrid(t, 0)
 			g.addAgent(always, "--cores", "1", "--native")
 			if g.programs = ""; !c.releasedCoordinator {
 				g.upgrade(g.coordinator)

@@ -18,12 +18,12 @@ import (
 // repairRound is longer than the period of a steward's full rounds of repair, including its jitter.
 const repairRound = 280 * time.Second
 
-// TestMixedPoolOnTwoSubnets runs file jobs on agents that rank holders by different rules, and kills one of the agents.
+// TestMixedPoolOnTwoSubnets runs file jobs on agents of both versions, and kills one of the agents.
 func TestMixedPoolOnTwoSubnets(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
 	const files, fileSize = 12, 1 << 20
-	versions := []string{releasedPrograms(t, fifthRelease), ""}
+	versions := []string{releasedPrograms(t), ""}
 	g := mixedSubnetsGrid(t, versions)
 	var ids []jobs.JobID
 	for i := range 4 { // Each job has its own stewards, which are likely to include both versions.

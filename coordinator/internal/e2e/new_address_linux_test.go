@@ -18,7 +18,7 @@ func TestNewAddressKeepsAUnit(t *testing.T) {
 	const outsideSubnet = 3
 	group, l := delegateCgroup(t), newLAN(t)
 	g, server := l.newGrid(patience)
-	g.programs = releasedPrograms(t, sixthRelease)
+	g.programs = releasedPrograms(t)
 	released := g.joinAgent(always, "--cores", "1", "--listen", server.addr.String()+":4781") // It runs no native units.
 	released.on = server.command
 	released.start()

@@ -62,13 +62,7 @@ func newLAN(t testing.TB) *lan {
 // newGrid starts a grid for native jobs, without agents. It also returns the host of the coordinator and the submitter.
 func (l *lan) newGrid(timeout time.Duration) (*grid, *lanHost) {
 	l.t.Helper()
-	return l.newGridOf(timeout, "")
-}
-
-// newGridOf is newGrid with the programs in a folder.
-func (l *lan) newGridOf(timeout time.Duration, programs string) (*grid, *lanHost) {
-	l.t.Helper()
-	g, server := emptyGridOf(l.t, timeout, programs), l.addHost(homeSubnet)
+	g, server := emptyGrid(l.t, timeout), l.addHost(homeSubnet)
 	g.needSandbox()
 	g.submitFrom(server)
 	g.coordinator.on = server.command

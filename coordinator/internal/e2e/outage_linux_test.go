@@ -19,7 +19,7 @@ const (
 func TestOutageInAMixedPool(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	released := releasedPrograms(t, sixthRelease)
+	released := releasedPrograms(t)
 	p := newOutagePool(t, released, "", released, "")
 	p.disrupt()
 	p.logRunsUntil(outageRecovery)

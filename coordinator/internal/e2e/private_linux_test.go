@@ -37,7 +37,7 @@ func TestInstalledWheelsAreDeleted(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
 	needMicromamba(t)
-	g := nativeGridOf(releasedGrid(t, secondRelease, 0), 1)
+	g := nativeGridOf(releasedGrid(t, 0), 1)
 	pc := g.agents[0]
 	count := func(pattern string) int {
 		found, err := filepath.Glob(filepath.Join(pc.state, "environments", "env-*", pattern))

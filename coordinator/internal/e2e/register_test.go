@@ -12,31 +12,29 @@ import (
 func TestLeaveAnUpgradedGrid(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	forEachRelease(t, releases, func(t *testing.T, commit string) {
-		g := releasedGrid(t, commit, 4)
-		released, state, leaving, off := g.programs, g.coordinator.state, g.agents[0], g.agents[3]
-		leavingID, offID := g.idOf(leaving).Short(), g.idOf(off).Short()
-		off.stop()
-		g.agents = g.agents[:3]
-		g.upgrade(g.coordinator, leaving, g.agents[1])
-		g.must("gridcoordinator", "keys", "--state", state).printed(t, `^`+offID+` +agent .* active$`)
+	g := releasedGrid(t, 4)
+	released, state, leaving, off := g.programs, g.coordinator.state, g.agents[0], g.agents[3]
+	leavingID, offID := g.idOf(leaving).Short(), g.idOf(off).Short()
+	off.stop()
+	g.agents = g.agents[:3]
+	g.upgrade(g.coordinator, leaving, g.agents[1])
+	g.must("gridcoordinator", "keys", "--state", state).printed(t, `^`+offID+` +agent .* active$`)
 
-		id := g.submit(g.job("job", 30, 50e6, "bundle: 1"))
-		g.must("gridctl", "results", "job", "--wait", "--seal=false", "-d", "before")
-		if !g.hasRun(leaving, id) {
-			t.Fatal("the agent ran nothing")
-		}
-		if out := g.must("gridagent", "leave", "--state", leaving.state); strings.Contains(out.stderr, "warning") {
-			t.Error(out.stderr)
-		}
-		g.must("gridcoordinator", "keys", "--state", state).printed(t, `^`+leavingID+` +agent .* left$`)
-		g.exits(1, "gridcoordinator", "approve", leavingID, "--state", state).says(t, "left the grid")
-		g.must("gridctl", "results", "job", "--wait", "--seal=false", "-d", "current")
-		g.sameUnits("current", "before")
-		g.programs = released
-		g.must("gridctl", "results", "job", "--wait", "-d", "released")
-		g.sameUnits("released", "before")
-	})
+	id := g.submit(g.job("job", 30, 50e6, "bundle: 1"))
+	g.must("gridctl", "results", "job", "--wait", "--seal=false", "-d", "before")
+	if !g.hasRun(leaving, id) {
+		t.Fatal("the agent ran nothing")
+	}
+	if out := g.must("gridagent", "leave", "--state", leaving.state); strings.Contains(out.stderr, "warning") {
+		t.Error(out.stderr)
+	}
+	g.must("gridcoordinator", "keys", "--state", state).printed(t, `^`+leavingID+` +agent .* left$`)
+	g.exits(1, "gridcoordinator", "approve", leavingID, "--state", state).says(t, "left the grid")
+	g.must("gridctl", "results", "job", "--wait", "--seal=false", "-d", "current")
+	g.sameUnits("current", "before")
+	g.programs = released
+	g.must("gridctl", "results", "job", "--wait", "-d", "released")
+	g.sameUnits("released", "before")
 }
 
 func TestKeysThatAreGivenUp(t *testing.T) {

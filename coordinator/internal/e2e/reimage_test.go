@@ -92,29 +92,3 @@ func TestOneSuggestedCommandReplacesTheOnlyPCOfAGroup(t *testing.T) {
 		return strings.Contains(page, reason)
 	})
 }
-
-// That release takes a host name for the successor if the inventory names one.
-func TestReleasedGridctlAdmitsASuccessorOnlyByID(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	released := releasedPrograms(t, fifthRelease)
-	host, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := emptyGrid(t, patience)
-	g.coordinator.start()
-	g.must("gridctl", "login", g.token("--role", "operator", "--owner", operator))
-	g.addAgent(always)
-	g.awaitEligible(1)
-	old, successor := g.reimage(g.agents[0], always)
-
-	g.programs = released
-	g.until("the inventory names the successor", func() bool {
-		return strings.Contains(g.must("gridctl", "nodes", "--all").stderr, "gridctl replace "+old+" "+successor)
-	})
-	g.exits(2, "gridctl", "group", "add", "finance", host).says(t, "name one by its ID", successor)
-	g.exits(2, "gridctl", "replace", old, host).says(t, "name one by its ID", successor)
-	g.must("gridctl", "group", "add", "finance", successor).says(t, "("+successor+") is in group finance")
-	g.must("gridctl", "replace", old, successor).says(t, "("+old+") is revoked")
-}

@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -20,30 +19,26 @@ pending = grid.map(time.sleep, [3], name="pending")
 assert not sys.argv[1:] or list(pending) == [None]
 `
 
-// TestUpgradedPythonKeepsANamedMap runs a script with each released Python package, and again after a complete upgrade.
+// TestUpgradedPythonKeepsANamedMap runs a script with the last release's Python package, and again after a complete upgrade.
 func TestUpgradedPythonKeepsANamedMap(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	for _, commit := range releases[slices.Index(releases, thirdRelease):] {
-		t.Run(commit[:7], func(t *testing.T) {
-			python := pythonWithWheel(t)
-			g := nativeGridOf(releasedGrid(t, commit, 0), 1)
-			released := t.TempDir()
-			if err := unpackFromGit(commit+":coordinator/client/python", released); err != nil {
-				t.Fatal(err)
-			}
-			g.put(g.path("project", "draws.py"), namedMapScript)
-			folder, before, _ := strings.Cut(g.asSubmitter(0, "env", "PYTHONPATH="+released, python, "draws.py").stdout, "\n")
-			if !strings.HasPrefix(folder, released) {
-				t.Fatalf("the script imported %s instead of the released package", folder)
-			}
-			g.upgrade(g.coordinator, g.agents[0])
-			if _, after, _ := strings.Cut(g.asSubmitter(0, python, "draws.py", "collect").stdout, "\n"); after != before {
-				t.Errorf("the map returned %q, and before the upgrade %q", after, before)
-			}
-			if all := g.allJobs(); len(all) != 2 {
-				t.Errorf("want one job for each map, got %+v", all)
-			}
-		})
+	python := pythonWithWheel(t)
+	g := nativeGridOf(releasedGrid(t, 0), 1)
+	released := t.TempDir()
+	if err := unpackFromGit(lastRelease+":coordinator/client/python", released); err != nil {
+		t.Fatal(err)
+	}
+	g.put(g.path("project", "draws.py"), namedMapScript)
+	folder, before, _ := strings.Cut(g.asSubmitter(0, "env", "PYTHONPATH="+released, python, "draws.py").stdout, "\n")
+	if !strings.HasPrefix(folder, released) {
+		t.Fatalf("the script imported %s instead of the released package", folder)
+	}
+	g.upgrade(g.coordinator, g.agents[0])
+	if _, after, _ := strings.Cut(g.asSubmitter(0, python, "draws.py", "collect").stdout, "\n"); after != before {
+		t.Errorf("the map returned %q, and before the upgrade %q", after, before)
+	}
+	if all := g.allJobs(); len(all) != 2 {
+		t.Errorf("want one job for each map, got %+v", all)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// TestReleasedAgentsReadCurrentTables gives the first release with reuse a block that is both a file and standard input, and then a
+// TestReleasedAgentsReadCurrentTables gives the last release a block that is both a file and standard input, and then a
 // subset without the values of the reused units.
 func TestReleasedAgentsReadCurrentTables(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, thirdRelease, 1)
+	g := releasedGrid(t, 1)
 	g.agents[0].flags = append(g.agents[0].flags, "--native")
 	g.switchTo(g.programs, g.agents...)
 	g.programs = ""

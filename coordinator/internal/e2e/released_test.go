@@ -5,8 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -14,31 +14,8 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// The releases whose programs and files must keep working with this tree's. deploy/api/check.sh has the same list.
-const (
-	firstRelease   = "e708f600b77732442b37ab70b4b9138df77efa3f"
-	secondRelease  = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
-	thirdRelease   = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
-	fourthRelease  = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
-	fifthRelease   = "432b12d1ca1d109d30cbe1e85558dff5adc17ece"
-	sixthRelease   = "41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60"
-	seventhRelease = "80b4939b6967e9f2dfe613203e7f1ce17e7f820b"
-)
-
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease}
-
-var newestRelease = releases[len(releases)-1]
-
-// forEachRelease runs a parallel subtest for each commit.
-func forEachRelease(t *testing.T, commits []string, test func(t *testing.T, commit string)) {
-	t.Helper()
-	for _, commit := range commits {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			test(t, commit)
-		})
-	}
-}
+// lastRelease is the only release whose programs must work with this tree's. deploy/api/check.sh and deploy/test/systemd.sh name it too.
+const lastRelease = "88626682"
 
 // buildingRelease keeps parallel tests from building a release twice.
 var buildingRelease sync.Mutex
@@ -51,7 +28,12 @@ func buildReleased(commit string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	programs := filepath.Join(cache, "idlegrid-test", commit)
+	count, err := exec.Command("git", "rev-list", "--count", commit).Output()
+	if err != nil {
+		return "", fmt.Errorf("count the commits of %s: %w", commit, err)
+	}
+	version := "0.0." + strings.TrimSpace(string(count))
+	programs := filepath.Join(cache, "idlegrid-test", version+"-"+commit)
 	if _, err := os.Stat(programs); err == nil {
 		return programs, nil
 	}
@@ -67,8 +49,8 @@ func buildReleased(commit string) (string, error) {
 		return "", err
 	}
 	built := filepath.Join(source, "bin")
-	if err := runBuildTool(nil, "go", "-C", source, "build", "-buildvcs=false", "-ldflags=-w", "-o", built+string(filepath.Separator),
-		"./agent/cmd/...", "./coordinator/cmd/..."); err != nil {
+	if err := runBuildTool(nil, "go", "-C", source, "build", "-buildvcs=false", "-ldflags=-w -X idlegrid/agent/program.packageVersion="+version,
+		"-o", built+string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."); err != nil {
 		return "", err
 	}
 	if err := os.Rename(built, programs); err != nil && !os.IsExist(err) { // another run may have been faster
@@ -86,17 +68,13 @@ func unpackFromGit(tree, dir string) error {
 	return runBuildTool(nil, "tar", "-xf", archive, "-C", dir)
 }
 
-// releasedPrograms returns the folder of a release's programs. A test that needs any but the oldest or the newest release runs
-// only in the nightly suite.
-func releasedPrograms(t testing.TB, commit string) string {
+// releasedPrograms returns the folder of the last release's programs.
+func releasedPrograms(t testing.TB) string {
 	t.Helper()
-	if commit != firstRelease && commit != newestRelease {
-		testenv.Nightly(t)
-	}
-	if err := exec.Command("git", "cat-file", "-e", commit).Run(); err != nil {
+	if err := exec.Command("git", "cat-file", "-e", lastRelease).Run(); err != nil {
 		t.Skipf("this checkout lacks the released commit (a shallow clone needs git fetch --unshallow): %v", err)
 	}
-	programs, err := buildReleased(commit)
+	programs, err := buildReleased(lastRelease)
 	if err != nil {
 		t.Fatalf("build the released programs: %v", err)
 	}
@@ -104,9 +82,9 @@ func releasedPrograms(t testing.TB, commit string) string {
 }
 
 // releasedGrid starts a grid of released programs. Set its programs to "" to start this tree's from then on.
-func releasedGrid(t *testing.T, commit string, agents int) *grid {
+func releasedGrid(t *testing.T, agents int) *grid {
 	t.Helper()
-	g := emptyGridOf(t, patience, releasedPrograms(t, commit))
+	g := emptyGridOf(t, patience, releasedPrograms(t))
 	g.coordinator.start()
 	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
 	for range agents {
@@ -151,12 +129,7 @@ func (g *grid) hasRun(a *daemon, id jobs.JobID) bool {
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	forEachRelease(t, releases, func(t *testing.T, commit string) {
-		testUpgrade(t, releasedGrid(t, commit, 2))
-	})
-}
-
-func testUpgrade(t *testing.T, g *grid) {
+	g := releasedGrid(t, 2)
 	released := g.programs
 	used, unused := g.token("--role", "submitter"), g.token("--role", "submitter")
 	g.as("bob", func() { g.must("gridctl", "login", used) })
@@ -209,71 +182,28 @@ func testUpgrade(t *testing.T, g *grid) {
 func TestUpgradedAgentResumesAReleasedCheckpoint(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	forEachRelease(t, releases, func(t *testing.T, commit string) {
-		g := releasedGrid(t, commit, 2)
-		old, upgraded := g.agents[0], g.agents[1]
-		oldID := g.idOf(old)
-		g.upgrade(g.coordinator, upgraded)
-		job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
-		if err := os.WriteFile(job, []byte(longTour), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		g.must("gridctl", "run", job, "-d", "expected")
-
-		g.must("gridagent", "pause", "--state", upgraded.state)
-		id, s := g.submit(job), newScribe(g)
-		g.until("the upgraded agent knows of a checkpoint", func() bool {
-			_, known := s.saved(id)
-			return known
-		})
-		old.stop()
-		g.agents = []*daemon{upgraded}
-		g.must("gridagent", "resume", "--state", upgraded.state)
-		g.must("gridctl", "results", id.String(), "--wait", "-d", "resumed")
-		g.sameUnits("resumed", "expected")
-		if from := g.wentOnFrom(id); !slices.Contains(from, oldID) {
-			t.Errorf("the unit resumed from checkpoints by %v, expected one by %s", from, oldID)
-		}
-	})
-}
-
-// TestReleasedAgentsSkipNewJobs gives a mixed pool jobs with features that the released agent does not know. That agent stewards
-// and stores them, but runs none of their units, even while it is the only one that could.
-func TestReleasedAgentsSkipNewJobs(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	g := releasedGrid(t, firstRelease, 2)
+	g := releasedGrid(t, 2)
 	old, upgraded := g.agents[0], g.agents[1]
-	const wasm = "program: counter.wasm\n"
-	features := map[string]string{
-		"parameters": wasm + "units: {parameters: {a: [1, 2, 3]}}\nargs: ['${a}', none]",
-		"first":      wasm + "units: {count: 3, first: 1}\nargs: ['${unit}', none]",
-		"files":      wasm + "units: {files: '*.wasm'}\nargs: ['${file}', none]",
-		"seed":       wasm + "units: 3\nseed: 7\nargs: ['${unit}', none]",
-	}
-	if runtime.GOOS == "linux" {
-		features["native"] = "command: echo ${unit}\nunits: 3"
-		upgraded.flags = append(upgraded.flags, "--native")
-	}
+	oldID := g.idOf(old)
 	g.upgrade(g.coordinator, upgraded)
-	g.must("gridagent", "pause", "--state", upgraded.state)
-	ids := map[string]jobs.JobID{}
-	for name, text := range features {
-		job := g.job(name, 1, 1, "")
-		if err := os.WriteFile(job, []byte("name: "+name+"\n"+text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		g.must("gridctl", "run", job, "-d", name+"-local")
-		ids[name] = g.submit(job)
+	job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
+	if err := os.WriteFile(job, []byte(longTour), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	// The released agent takes the oldest job first, so it has passed over the others when this one is done.
-	g.must("gridctl", "submit", g.job("plain", 3, 1, ""), "--wait")
+	g.must("gridctl", "run", job, "-d", "expected")
+
+	g.must("gridagent", "pause", "--state", upgraded.state)
+	id, s := g.submit(job), newScribe(g)
+	g.until("the upgraded agent knows of a checkpoint", func() bool {
+		_, known := s.saved(id)
+		return known
+	})
+	old.stop()
+	g.agents = []*daemon{upgraded}
 	g.must("gridagent", "resume", "--state", upgraded.state)
-	for name, id := range ids {
-		g.must("gridctl", "results", id.String(), "--wait", "-d", name+"-results")
-		g.sameUnits(name+"-results", name+"-local")
-		if g.hasRun(old, id) {
-			t.Errorf("the released agent ran units of %s", name)
-		}
+	g.must("gridctl", "results", id.String(), "--wait", "-d", "resumed")
+	g.sameUnits("resumed", "expected")
+	if from := g.wentOnFrom(id); !slices.Contains(from, oldID) {
+		t.Errorf("the unit resumed from checkpoints by %v, expected one by %s", from, oldID)
 	}
 }

@@ -190,15 +190,12 @@ func BenchmarkFiguresWholeFolder(b *testing.B) {
 	f.print()
 }
 
-// TestReleasedAgentsGetTheFolder uses the first release with native jobs, and the last one.
 func TestReleasedAgentsGetTheFolder(t *testing.T) {
 	testenv.Nightly(t)
-	forEachRelease(t, []string{"83480f6f", "80b4939b"}, func(t *testing.T, commit string) {
-		g := nativeGridOf(releasedGrid(t, commit, 0), 1)
-		g.upgrade() // Only gridctl is new.
-		g.putAll("project", map[string]string{"conf/rate": "1.2\n", "a/b/c/.keep": "", "run.sh": "cat c*/r*; ls -d a/*/*"})
-		if out := g.inProject(0, "parallel", "--send-folder", "sh", "run.sh", ":::", "1"); out.stdout != "1.2\na/b/c\n" {
-			t.Errorf("got %q\n%s", out.stdout, out.stderr)
-		}
-	})
+	g := nativeGridOf(releasedGrid(t, 0), 1)
+	g.upgrade() // Only gridctl is new.
+	g.putAll("project", map[string]string{"conf/rate": "1.2\n", "a/b/c/.keep": "", "run.sh": "cat c*/r*; ls -d a/*/*"})
+	if out := g.inProject(0, "parallel", "--send-folder", "sh", "run.sh", ":::", "1"); out.stdout != "1.2\na/b/c\n" {
+		t.Errorf("got %q\n%s", out.stdout, out.stderr)
+	}
 }

@@ -15,13 +15,13 @@ import (
 // slowLinkRate is 40 Mbit/s, in bytes a second.
 const slowLinkRate = 5_000_000
 
-// TestCompressionInAMixedPool sorts text in a pool of which half is the newest release. Every link is slow, so that each new program
-// would like to compress.
+// TestCompressionInAMixedPool sorts text in a pool of which half is the last release. Every link is slow, so that each program
+// compresses.
 func TestCompressionInAMixedPool(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const files, fileSize = 8, 1 << 20
-	released := releasedPrograms(t, newestRelease)
+	released := releasedPrograms(t)
 	l := newLAN(t)
 	g, _ := l.newGrid(patience)
 	for _, programs := range []string{released, "", released, ""} {
@@ -40,8 +40,7 @@ func TestCompressionInAMixedPool(t *testing.T) {
 		g.must("gridctl", "submit", name+".yaml", "--wait")
 		g.checkSorted(name)
 		after, _ := laptop.traffic(t)
-		share, bothAreNew := float64(after-before)/(files*fileSize), test.coordinator == "" && test.gridctl == ""
-		if bothAreNew != (share < 1) {
+		if share := float64(after-before) / (files * fileSize); share >= 1 {
 			t.Errorf("%+v: the laptop sent %.2f times the size of its inputs", test, share)
 		}
 	}

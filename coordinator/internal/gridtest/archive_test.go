@@ -29,12 +29,12 @@ func endJob(g *gridtest.Grid, j *gridtest.Job, typ string) {
 	j.Stewards(jobs.ShardID{Job: j.ID})[0].Give(word(j, typ, g.User))
 }
 
-// awaitArchived waits until all peers that are on and can archive jobs have done so.
+// awaitArchived waits until all peers that are on have archived the jobs.
 func awaitArchived(g *gridtest.Grid, list ...*gridtest.Job) {
 	g.T.Helper()
 	for _, m := range append(g.On(), g.Coordinator) {
 		for _, j := range list {
-			g.Eventually(15*time.Minute, "a job is archived on "+m.IP, func() bool { return m.Revision != 0 || m.Node().Store.Tally(j.ID) != nil })
+			g.Eventually(15*time.Minute, "a job is archived on "+m.IP, func() bool { return m.Node().Store.Tally(j.ID) != nil })
 		}
 	}
 }
@@ -80,8 +80,8 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			asOlderClient := c.Store.Pull(g.T.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true})
-			for _, err := range []error{c.PullUnits(g.T.Context(), job, 0, 12), asOlderClient} {
+			pulled := c.Store.Pull(g.T.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true})
+			for _, err := range []error{c.PullUnits(g.T.Context(), job, 0, 12), pulled} {
 				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "out of reach") {
 					t.Errorf("reading units without keepers: %v", err)
 				}
@@ -234,48 +234,43 @@ func TestI10StaleJobIsCheckedDuringTheCatchUp(t *testing.T) {
 
 func TestI10PCThatReturnsAfterAWeekRevivesNothing(t *testing.T) {
 	gridtest.Long(t)
-	for name, revision := range map[string]int{"0.0.1507": peer.RevisionWake, "current": 0} {
-		t.Run(name, func(t *testing.T) {
-			gridtest.Run(t, 4, func(g *gridtest.Grid) {
-				others, pc := g.On(), g.Add(peer.AlwaysOn)
-				pc.Revision = revision
-				pc.Start()
-				g.AwaitPool(5)
-				g.Work(gridtest.Takes(20 * time.Second))
-				sealed, cancelled := g.Submit(100, keptTwoWeeks), g.Submit(5000, keptTwoWeeks)
-				g.Eventually(10*time.Minute, "the PC has worked on both", func() bool { return sealed.RanOn(pc) > 0 && cancelled.RanOn(pc) > 0 })
-				pc.Stop()
-				g.AwaitPool(4)
-				endJob(g, cancelled, record.TypeCancel)
-				missed := g.Submit(3, keptTwoWeeks)
-				for _, j := range []*gridtest.Job{sealed, missed} {
-					j.Await(time.Hour)
-					endJob(g, j, record.TypeSeal)
-				}
-				awaitArchived(g, sealed, cancelled, missed)
-				pause(g, 7*day)
-				for _, m := range others {
-					m.Start()
-				}
-				time.Sleep(10 * time.Minute)
-				spent, started := g.Spent(g.User.Identity.ID()), g.Started()
-				pc.Start()
-				time.Sleep(20 * time.Minute)
-				if got := g.Spent(g.User.Identity.ID()); got != spent || g.Started() != started || got.Runs[ledger.UsefulCPU] < 104 {
-					t.Errorf("%d units have started, and the totals went from %v to %v", g.Started()-started, spent, got)
-				}
-				for _, m := range g.On() {
-					if s := m.Node().Store; len(s.Jobs(true)) > 0 || len(s.Jobs(false)) != 3 || (len(s.UnarchivedJobs()) == 0) != (m.Revision == 0) {
-						t.Errorf("%s has %d jobs: %d runnable, %d not archived", m.IP, len(s.Jobs(false)), len(s.Jobs(true)), len(s.UnarchivedJobs()))
-					}
-				}
-				next := g.Submit(100)
-				if next.Await(time.Hour); next.RanOn(pc) == 0 {
-					t.Error("the PC does not work")
-				}
-			})
-		})
-	}
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		others, pc := g.On(), g.Add(peer.AlwaysOn)
+		pc.Start()
+		g.AwaitPool(5)
+		g.Work(gridtest.Takes(20 * time.Second))
+		sealed, cancelled := g.Submit(100, keptTwoWeeks), g.Submit(5000, keptTwoWeeks)
+		g.Eventually(10*time.Minute, "the PC has worked on both", func() bool { return sealed.RanOn(pc) > 0 && cancelled.RanOn(pc) > 0 })
+		pc.Stop()
+		g.AwaitPool(4)
+		endJob(g, cancelled, record.TypeCancel)
+		missed := g.Submit(3, keptTwoWeeks)
+		for _, j := range []*gridtest.Job{sealed, missed} {
+			j.Await(time.Hour)
+			endJob(g, j, record.TypeSeal)
+		}
+		awaitArchived(g, sealed, cancelled, missed)
+		pause(g, 7*day)
+		for _, m := range others {
+			m.Start()
+		}
+		time.Sleep(10 * time.Minute)
+		spent, started := g.Spent(g.User.Identity.ID()), g.Started()
+		pc.Start()
+		time.Sleep(20 * time.Minute)
+		if got := g.Spent(g.User.Identity.ID()); got != spent || g.Started() != started || got.Runs[ledger.UsefulCPU] < 104 {
+			t.Errorf("%d units have started, and the totals went from %v to %v", g.Started()-started, spent, got)
+		}
+		for _, m := range g.On() {
+			if s := m.Node().Store; len(s.Jobs(true)) > 0 || len(s.Jobs(false)) != 3 || len(s.UnarchivedJobs()) > 0 {
+				t.Errorf("%s has %d jobs: %d runnable, %d not archived", m.IP, len(s.Jobs(false)), len(s.Jobs(true)), len(s.UnarchivedJobs()))
+			}
+		}
+		next := g.Submit(100)
+		if next.Await(time.Hour); next.RanOn(pc) == 0 {
+			t.Error("the PC does not work")
+		}
+	})
 }
 
 func TestReturningPCDownloadsEachJobOnce(t *testing.T) {

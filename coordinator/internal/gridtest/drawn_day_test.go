@@ -54,25 +54,21 @@ type drawnDay struct {
 
 // drawOffice draws up to two servers and four to six PCs. At least two machines can work at night.
 func (d *drawnDay) drawOffice() {
-	revisions := []int{0} // the current one
-	if d.random.IntN(3) == 0 {
-		revisions = append(revisions, peer.RevisionWake+d.random.IntN(peer.Revision-peer.RevisionWake))
-	}
 	for range oneOf(d.random, 0, 0, 1, 2) {
 		m := d.Add(peer.AlwaysOn)
 		m.Cores, m.Native = 4, func() error { return nil }
-		m.StoreOnly, m.Revision = oneOf(d.random, false, true), oneOf(d.random, revisions...)
+		m.StoreOnly = oneOf(d.random, false, true)
 		if m.Start(); !m.StoreOnly {
 			d.nightWorkers = append(d.nightWorkers, m)
 		}
-		d.T.Logf("%s: server, revision %d, only stores: %t", m.IP, m.Revision, m.StoreOnly)
+		d.T.Logf("%s: server, only stores: %t", m.IP, m.StoreOnly)
 	}
 	for range 4 + d.random.IntN(3) {
-		d.drawPC(oneOf(d.random, revisions...))
+		d.drawPC()
 	}
 }
 
-func (d *drawnDay) drawPC(revision int) {
+func (d *drawnDay) drawPC() {
 	type kind struct {
 		habit  habit
 		policy string
@@ -84,12 +80,11 @@ func (d *drawnDay) drawPC(revision int) {
 	}
 	k := oneOf(d.random, kinds...)
 	pc := d.addPC(k.habit, oneOf(d.random, 4, 8))
-	pc.Revision = revision
 	pc.Owner.Policy += k.policy
 	if slices.Contains(workAtNight, k) {
 		d.nightWorkers = append(d.nightWorkers, pc.Machine)
 	}
-	d.T.Logf("%s: %s, revision %d, %d cores, policy %q", pc.IP, k.habit, revision, pc.Cores, k.policy)
+	d.T.Logf("%s: %s, %d cores, policy %q", pc.IP, k.habit, pc.Cores, k.policy)
 }
 
 // drawJobs draws two to four jobs that should be finished by the next morning.

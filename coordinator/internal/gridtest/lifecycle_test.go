@@ -14,7 +14,6 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -73,20 +72,6 @@ func expectProblem(t *testing.T, g *gridtest.Grid, want string) {
 	if problems := strings.Join(statusOf(t, g.Coordinator).GetCoordinator().GetProblems(), "\n"); !strings.Contains(problems, want) {
 		g.T.Errorf("the coordinator's status lacks %q:\n%s", want, problems)
 	}
-}
-
-// A job with max_failures needs every possible steward to be upgraded, also those that are off.
-func TestReplacedOldAgentBlocksNoJob(t *testing.T) {
-	gridtest.Run(t, 2, func(g *gridtest.Grid) {
-		time.Sleep(5 * time.Second)
-		pc := g.Agents[0]
-		outdated := &gridv1.MachineDetails{Host: inventoryEntry(g, pc.Node().ID()).GetEntry().GetDetails().GetHost()}
-		if err := pc.Node().CheckIn(g.T.Context(), outdated, false); err != nil {
-			t.Fatal(err)
-		}
-		reimage(g, pc)
-		g.Submit(2, func(m *manifest.Manifest) { m.MaxFailures = 1 }).Await(5 * time.Minute)
-	})
 }
 
 func TestReplaceKeepsResultsAndStrandsTheRest(t *testing.T) {

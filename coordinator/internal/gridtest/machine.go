@@ -61,8 +61,6 @@ type Machine struct {
 	// Updater and Version are those of agent.Options, from its next start on.
 	Updater agent.Updater
 	Version string
-	// Revision is node.Network.Revision, from its next start on.
-	Revision int
 
 	prepareErr error // guarded by the lock of the grid's runs
 
@@ -179,7 +177,6 @@ func (m *Machine) TryStart() error {
 	g.T.Helper()
 	m.mustBeOff()
 	network := g.network(m.IP)
-	network.Revision = m.Revision
 	if m.Sends != nil {
 		network.Calls = tap{&g.meter, m.Sends}
 	}

@@ -32,14 +32,13 @@ func expectFFmpeg(g *gridtest.Grid, when, group string, want tools.Count) {
 
 func TestProgramsAreCounted(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
-		has, lacks, old := g.Agents[0], g.Agents[1], g.Agents[2]
+		has, lacks := g.Agents[0], g.Agents[1] // The third agent reports no programs.
 		changeGroup(g, true, lacks)
 		expectFFmpeg(g, "without native jobs", "", tools.Count{})
 		var installed atomic.Value
 		installed.Store([]string{"gs"})
 		withPrograms("ffmpeg")(has)
 		lacks.InstalledPrograms = func() []string { return installed.Load().([]string) }
-		old.Revision = peer.Revision - 1 // Like a released agent, it reports no programs.
 		allowNative(g, func() error { return nil })
 		time.Sleep(5 * time.Second)
 		installed.Store([]string{"ffmpeg"})

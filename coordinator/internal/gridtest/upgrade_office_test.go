@@ -2,6 +2,7 @@ package gridtest_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,10 +58,11 @@ func runUpgrade(t *testing.T, f func(*testing.T, *upgradeOffice)) {
 	})
 }
 
-// install gives a machine that is off the package of oldVersion, with the office's key.
+// install gives a machine that is off the package of its Version, or else of oldVersion, with the office's key.
 func (o *upgradeOffice) install(m *gridtest.Machine) {
-	system := releasetest.NewMachine(o.T, oldVersion, o.key)
-	o.systems[m], m.Updater, m.Version = system, system.Installation, oldVersion
+	m.Version = cmp.Or(m.Version, oldVersion)
+	system := releasetest.NewMachine(o.T, m.Version, o.key)
+	o.systems[m], m.Updater = system, system.Installation
 	system.Restart = func(ctx context.Context, version string) error {
 		if err := o.runScript(ctx, m.Stop); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 )
@@ -95,10 +94,9 @@ func (w *workplace) compareAccounts() (err error) {
 	if n := w.Running(); n > 0 {
 		return fmt.Errorf("%d runs of sealed jobs are left", n)
 	}
-	allArchive := !slices.ContainsFunc(w.Agents, func(m *gridtest.Machine) bool { return m.Revision != 0 && m.Revision < peer.RevisionArchive })
 	var all []*gridtest.Job
 	for i, j := range w.jobs {
-		if all = append(all, j.Job); allArchive && w.Coordinator.Node().Store.Tally(j.ID) == nil {
+		if all = append(all, j.Job); w.Coordinator.Node().Store.Tally(j.ID) == nil {
 			return fmt.Errorf("job %d is not archived", i)
 		}
 	}

@@ -243,7 +243,7 @@ func (s *Service) machinesOf(group *gridv1.StoredGroup) (machines []*gridv1.Grou
 			alwaysOn := peer.Class(m.GetClass()) == peer.AlwaysOn && !details.GetStoreOnly()
 			machines = append(machines, &gridv1.GroupMachine{
 				PublicKey: key, Host: details.GetHost(), AlwaysOn: alwaysOn, Off: alwaysOn && !m.GetOn(),
-				Outdated: details.GetRevision() < peer.RevisionGroups, Successors: m.GetSuccessors(), AbsentSince: m.GetAbsentSince(),
+				Outdated: m.GetTooOld(), Successors: m.GetSuccessors(), AbsentSince: m.GetAbsentSince(),
 			})
 		}
 	}
@@ -280,7 +280,7 @@ func (s *Service) publicKeys(ids [][]byte) (keys [][]byte, _ error) {
 			return nil, jobs.Errorf(jobs.NotFound, "no enrolled machine has the ID %s", id.Short())
 		}
 		key := enrolled[id].GetEntry().GetPublicKey()
-		if who, known := s.o.Store.Author(id); known { // An older agent, or one that has not checked in yet.
+		if who, known := s.o.Store.Author(id); known { // The agent may not have checked in yet.
 			key = who.Key
 		}
 		if len(key) == 0 {

@@ -7,6 +7,12 @@
 // network and power settings about as often (doctor.Monitor). Their findings wait for the next check-in, because a prompt one could reveal
 // the owner's presence. They can therefore be 30 minutes old.
 //
+// # Agents that are too old
+//
+// The answer to a check-in drains an agent that is too old (isTooOld). Such an agent stays in the pool, because it needs the other
+// members to download its upgrade. Its first check-in after the upgrade ends that drain, but not an operator's. A coordinator that is
+// restored to a state from before the drain takes it for an operator's, and it then lasts until gridctl undrain.
+//
 // # Replaced machines
 //
 // A machine counts as replaced if it is off, and has not checked in since another one appeared with its host name (namesakes.go). It does

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/agent/peer"
+	"idlegrid/agent/release"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -27,14 +29,25 @@ func (s *Service) decisionTime() time.Time {
 	return time.Now()
 }
 
+// isTooOld reports whether an agent is known to be older than peer.OldestRelease. A build without a version number does not
+// count, and neither does 0.0.0, which comes from a source archive or a shallow clone.
+func isTooOld(d *gridv1.MachineDetails) bool {
+	order, err := release.Compare(d.GetVersion(), peer.OldestRelease)
+	hasOldVersion := err == nil && order < 0 && d.GetVersion() != "0.0.0"
+	return hasOldVersion || d != nil && d.GetRevision() < peer.OldestRevision
+}
+
 // reconcileDrain updates an entry with the setting that its agent reports. A drained agent stays so, unless an undrain from after
 // the last rollback has yet to reach it. An agent cannot undrain itself.
+//
+// While an agent may be drained because of its version, its setting shows nothing about the operator's, and is ignored.
 func reconcileDrain(e *gridv1.MachineEntry, reported bool, restoredAt time.Time) {
 	forgotten := e.GetDrainConfirmed() || time.Unix(0, e.GetDrainChanged()).Before(restoredAt)
-	if e.Drained == nil || reported && forgotten {
+	if !e.GetDrainedForVersion() && (e.Drained == nil || reported && forgotten) {
 		e.Drained = new(reported)
 	}
-	e.DrainConfirmed = e.GetDrained() == reported
+	e.DrainedForVersion = isTooOld(e.GetDetails()) || e.GetDrainedForVersion() && reported
+	e.DrainConfirmed = e.GetDrained() == reported && !e.GetDrainedForVersion()
 }
 
 // unconfirmedDrains returns the IDs of the machines that are drained and have not reported so, one after the other.

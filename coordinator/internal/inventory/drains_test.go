@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -32,6 +34,50 @@ func TestReconcileDrain(t *testing.T) {
 			t.Errorf("%s: %v", name, e)
 		}
 	}
+}
+
+func TestOnlyAKnownOldAgentIsTooOld(t *testing.T) {
+	for version, want := range map[string]bool{
+		"0.0.1": true, "0.0.999": true, "0.0.1935": true, "0.0.2102": true,
+		"0.0.2103": false, "0.0.10000": false, "0.1.0": false, "1.0.1": false,
+		"0.0.0": false, "": false, "unknown": false, "(devel)": false, "v0.0.0-20270105120000-886266820000": false,
+	} {
+		if got := isTooOld(&gridv1.MachineDetails{Version: version, Revision: 7}); got != want {
+			t.Errorf("version %q: got %t", version, got)
+		}
+		if !isTooOld(&gridv1.MachineDetails{Version: version, Revision: 6}) {
+			t.Errorf("version %q of revision 6 is not too old", version)
+		}
+	}
+	if isTooOld(nil) {
+		t.Error("a machine without details is too old")
+	}
+}
+
+// Answers get lost, and the agent is upgraded and downgraded, in any order with the operator's decisions.
+func TestDrainOfAnOldAgentLeavesTheOperatorsSetting(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		e, restoredAt := &gridv1.MachineEntry{}, rapid.SampledFrom([]time.Time{{}, time.Unix(1, 0)}).Draw(t, "restored")
+		var isDrained, operatorWants bool
+		checkIn := func(t *rapid.T) (answer bool) {
+			e.Details = &gridv1.MachineDetails{Revision: 7, Version: rapid.SampledFrom([]string{"0.0.1935", "0.0.2103"}).Draw(t, "version")}
+			reconcileDrain(e, isDrained, restoredAt)
+			return e.GetDrained() || isTooOld(e.GetDetails())
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"check-in":    func(t *rapid.T) { isDrained = checkIn(t) },
+			"lost answer": func(t *rapid.T) { checkIn(t) },
+			"operator": func(t *rapid.T) {
+				operatorWants = rapid.Bool().Draw(t, "drain")
+				setDrained(e, operatorWants, time.Unix(2, 0))
+			},
+			"": func(t *rapid.T) {
+				if e.GetDrained() != operatorWants {
+					t.Fatalf("the operator's setting is %t, but the entry is %v", operatorWants, e)
+				}
+			},
+		})
+	})
 }
 
 func TestCheckInsAreLimitedForEachKey(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/rollback"
-	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -67,7 +66,7 @@ func New(
 	}
 	witnesses := map[jobs.AgentID]bool{}
 	for _, m := range s.Machines() {
-		if e := m.GetEntry(); e.GetAddress() != "" && e.GetDetails().GetRevision() >= rollback.Revision { // It has checked in.
+		if m.GetEntry().GetAddress() != "" { // It has checked in.
 			witnesses[jobs.AgentID(m.GetId())] = true
 		}
 	}
@@ -120,7 +119,7 @@ func (s *Service) Entry(id jobs.AgentID) *gridv1.MachineEntry {
 	return s.entries[id]
 }
 
-// Enrolled records the details that an agent sent with its token. The first release sends none.
+// Enrolled records the details that an agent sent with its token.
 func (s *Service) Enrolled(id jobs.AgentID, details *gridv1.MachineDetails) error {
 	details = sanitize(details)
 	if _, err := s.updateNamesakes(id, details.GetHost()); err != nil { // A key can enrol again, under another name.
@@ -161,32 +160,13 @@ func printableUpTo(s string, limit int) string {
 }
 
 // Run keeps the entries up to date between check-ins, until ctx ends.
-func (s *Service) Run(ctx context.Context, poolChanged <-chan struct{}) {
+func (s *Service) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-poolChanged:
-			s.recordOldAgents()
 		case <-s.namesakesChanged:
 			s.checkInNamesakes(ctx)
-		}
-	}
-}
-
-// recordOldAgents records the addresses of the agents in the pool that are too old to check in.
-func (s *Service) recordOldAgents() {
-	for _, m := range s.node.Members() {
-		if m.Role != peer.Agent || m.Revision >= peer.RevisionInventory {
-			continue
-		}
-		_, err := s.update(m.ID, func(e *gridv1.MachineEntry) { // after a downgrade, only host and platform still hold
-			e.Address, e.Class, e.Left, e.Drained, e.MeasuredDisturbances = m.Address, gridv1.Class(m.Class), false, nil, nil
-			e.Details = &gridv1.MachineDetails{Host: e.GetDetails().GetHost(), Platform: e.GetDetails().GetPlatform()}
-		})
-		if err != nil {
-			s.log.Warn("cannot update the inventory", "err", err)
-			return
 		}
 	}
 }
@@ -208,7 +188,7 @@ func (s *Service) WithLeft() []*gridv1.EnrolledMachine {
 	s.mu.Lock()
 	for id, entry := range s.entries {
 		m := add(id)
-		m.Entry, m.Class, m.Owner = entry, entry.GetClass(), entry.GetOwner()
+		m.Entry, m.Class, m.Owner, m.TooOld = entry, entry.GetClass(), entry.GetOwner(), isTooOld(entry.GetDetails())
 	}
 	s.mu.Unlock()
 	for _, who := range s.store.Certified() {
@@ -221,6 +201,7 @@ func (s *Service) WithLeft() []*gridv1.EnrolledMachine {
 		if member.Role == peer.Agent {
 			m := add(member.ID)
 			m.Class, m.On = gridv1.Class(member.Class), true
+			m.TooOld = m.GetTooOld() || member.Revision < peer.OldestRevision // The first release never checks in.
 		}
 	}
 	revoked := s.node.Revocations()
@@ -255,19 +236,4 @@ func (s *Service) find(rawID []byte) (*gridv1.EnrolledMachine, error) {
 		}
 	}
 	return nil, jobs.Errorf(jobs.NotFound, "no enrolled machine has the ID %s", id.Short())
-}
-
-// Offline returns the enrolled agents that are not in the pool, but are expected back. One that has never reported a revision
-// counts as revision 0.
-func (s *Service) Offline() (members []peer.Member) {
-	for _, m := range s.Machines() {
-		if !m.GetOn() && !why.IsGone(m) {
-			members = append(members, offlineMember(m))
-		}
-	}
-	return members
-}
-
-func offlineMember(m *gridv1.EnrolledMachine) peer.Member {
-	return peer.Member{ID: jobs.AgentID(m.GetId()), Role: peer.Agent, Class: peer.Class(m.GetClass()), Revision: int(m.GetEntry().GetDetails().GetRevision())}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -75,7 +74,7 @@ func (s *Service) checkInNamesakes(ctx context.Context) {
 	machines := s.Machines()
 	newcomers := newcomersOf(machines)
 	for _, m := range machines {
-		if id := jobs.AgentID(m.GetId()); m.GetOn() && len(newcomers[id]) > 0 && m.GetEntry().GetDetails().GetRevision() >= peer.RevisionInventory {
+		if id := jobs.AgentID(m.GetId()); m.GetOn() && len(newcomers[id]) > 0 {
 			s.Refresh(ctx, id, m.GetEntry().GetAddress())
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -100,6 +99,5 @@ func countPrograms(machines []*gridv1.EnrolledMachine) *gridv1.ProgramCounts {
 // mayHaveLinuxSandbox reports whether a machine is on, has yet to report on its sandbox, and is not known to run another system.
 func mayHaveLinuxSandbox(m *gridv1.EnrolledMachine) bool {
 	d := m.GetEntry().GetDetails()
-	firstRelease := m.GetEntry().GetAddress() != "" && d.GetRevision() < peer.RevisionInventory // It has no sandbox; see recordOldAgents.
-	return m.GetOn() && !firstRelease && d.GetSandbox() == "" && strings.HasPrefix(cmp.Or(d.GetPlatform(), "linux/"), "linux/")
+	return m.GetOn() && d.GetSandbox() == "" && strings.HasPrefix(cmp.Or(d.GetPlatform(), "linux/"), "linux/")
 }

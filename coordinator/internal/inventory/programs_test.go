@@ -32,7 +32,6 @@ func TestMachinesWhoseProgramsCount(t *testing.T) {
 		"broken sandbox":          {entry: &entry{Details: &details{Sandbox: "unavailable"}}},
 		"Linux before check-in":   {entry: &entry{Details: &details{Platform: "linux/amd64"}}, linux: 1},
 		"Windows before check-in": {entry: &entry{Details: &details{Platform: "windows/amd64"}}},
-		"first release":           {entry: &entry{Address: "10.0.0.1:1", Details: &details{}}},
 		"no entry":                {linux: 1},
 		"no entry, and off":       {off: true},
 	} {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/why"
@@ -66,7 +65,8 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 		return nil, err
 	}
 	reply := &gridv1.CheckInReply{
-		Drained: entry.GetDrained(), PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp, Upgrade: upgrade,
+		Drained:   entry.GetDrained() || isTooOld(details),
+		PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp, Upgrade: upgrade,
 	}
 	if req.GetLeft() { // Last, so that the agent does not get the gossip key that this makes.
 		err := s.retire(ctx, who)
@@ -77,21 +77,12 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	return reply, nil
 }
 
-// List returns all enrolled machines.
-func (s *Service) List(ctx context.Context, req *gridv1.InventoryRequest) (*gridv1.InventoryReply, error) {
+// List returns all enrolled machines, including those that have left.
+func (s *Service) List(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.InventoryReply, error) {
 	if _, err := rpc.Allow(ctx, gridv1.Inventory_List_FullMethodName); err != nil {
 		return nil, err
 	}
-	if req.GetWithLeft() {
-		return &gridv1.InventoryReply{Machines: withoutPrograms(s.WithLeft())}, nil
-	}
-	// Earlier versions of gridctl look up host names in this list, and would admit a successor to a group. Without successors,
-	// they find the name ambiguous and ask for an ID.
-	machines := s.Machines()
-	for _, m := range machines {
-		m.Successors = nil
-	}
-	return &gridv1.InventoryReply{Machines: withoutPrograms(machines)}, nil
+	return &gridv1.InventoryReply{Machines: withoutPrograms(s.WithLeft())}, nil
 }
 
 // Platforms returns the platforms of the machines that run native jobs, the cores that they offer and, on request, how many of
@@ -151,13 +142,6 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 	}
 	id := jobs.AgentID(machine.GetId())
 	member, online := s.node.Member(id)
-	if !online {
-		member = offlineMember(machine)
-	}
-	if req.GetDrained() && member.Revision < peer.RevisionInventory {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "drain needs a newer gridagent on %s", id.Short()),
-			"upgrade it, or run `gridagent stop` on that machine")
-	}
 	if _, err := s.update(id, func(e *gridv1.MachineEntry) { setDrained(e, req.GetDrained(), s.decisionTime()) }); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@
 //
 // A fetch has two steps. The peer lists the IDs that it has added since the reader's cursor, and the reader then pulls the records
 // that it lacks. So a second steward, a restarted one or a replacement costs only a list of IDs, and an interrupted fetch loses
-// nothing. A peer before peer.RevisionListing answers the first step with all records of the scope.
+// nothing.
 //
 // Nothing is cached between commands, so a command that names no job fetches all of its user's jobs. Shell completion asks only for
 // the last 50 (completedJobs in package ctl).

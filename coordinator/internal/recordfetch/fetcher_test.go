@@ -60,7 +60,6 @@ type fakePeer struct {
 	grpc.ClientConnInterface
 	id        byte
 	has       int
-	released  bool
 	perRecord time.Duration
 	hangsAt   int               // after so many records; 0: never
 	repeats   *gridv1.PullReply // is its endless answer
@@ -83,7 +82,7 @@ func (s *fakeStream) CloseSend() error { return nil }
 
 func (s *fakeStream) SendMsg(m any) error {
 	req, p := m.(*gridv1.PullRequest), s.peer
-	lists := req.GetListing() != nil && !p.released
+	lists := req.GetListing() != nil
 	for _, o := range offers()[len(req.GetListing().GetCursor()):p.has] {
 		id := o.Envelope.ID()
 		if lists {
@@ -155,7 +154,6 @@ func TestOnlyNewRecordsAreFetched(t *testing.T) {
 		p.has++
 		f.expect("one more", p, 1, 1)
 		f.expect("another peer", &fakePeer{id: 1, has: 303}, 303, 2)
-		f.expect("a released peer", &fakePeer{id: 2, has: 310, released: true}, 0, 310)
 		f.query.Jobs = &gridv1.JobFilter{}
 		f.expect("other jobs", p, 301, 0)
 		f.query.Jobs = records.NameFilter("fit")
@@ -185,8 +183,6 @@ func TestFetchEndsOnlyWhenItStalls(t *testing.T) {
 		}
 		p.hangsAt = 0
 		f.expect("resumed", p, 1000, 600)
-		p = &fakePeer{id: 1, has: 1000, perRecord: stallTimeout / 2, released: true}
-		f.expect("a released peer that sends known records", p, 0, 1000)
 	})
 }
 

@@ -58,15 +58,12 @@ func (t *transfer) run(ctx context.Context, cursor []byte) (next []byte, err err
 	return next, nil
 }
 
-// list returns the IDs that the peer has added since a cursor. An older peer sends all records instead, which go to the sink.
+// list returns the IDs that the peer has added since a cursor.
 func (t *transfer) list(ctx context.Context, cursor []byte) (*listing, error) {
 	req := t.query.request()
 	req.Listing = &gridv1.Listing{Cursor: cursor, Jobs: t.query.Jobs}
 	l := &listing{cursor: cursor}
 	return l, receive(ctx, t.conn, req, func(reply *gridv1.PullReply) error {
-		if _, err := t.keep(ctx, reply); err != nil {
-			return err
-		}
 		if len(reply.GetIds()) >= minListed {
 			t.progressed()
 		}

@@ -34,7 +34,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		grid, log := identitytest.NewGrid(t), slog.New(slog.DiscardHandler)
 		own := grid.Role(peer.Coordinator, "")
-		f := &fixture{agent: peer.Member{ID: jobs.AgentID{1}, Role: peer.Agent, Revision: Revision}}
+		f := &fixture{agent: peer.Member{ID: jobs.AgentID{1}, Role: peer.Agent}}
 		members := func() []peer.Member {
 			if f.agentOff {
 				return nil

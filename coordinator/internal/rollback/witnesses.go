@@ -12,9 +12,6 @@ import (
 )
 
 const (
-	// Revision is the first revision whose agents store stamps.
-	Revision = 2
-
 	// UnconfirmedHint tells the user what to do if Check keeps returning false.
 	UnconfirmedHint = "if all enrolled PCs are permanently gone, the operator revokes their keys and restarts the coordinator"
 
@@ -60,7 +57,7 @@ func (d *Detector) Check(ctx context.Context, since time.Time) bool {
 
 // exchange trades stamps with a few agents. It prefers awaited ones, then servers, and otherwise picks the same ones each time.
 func (d *Detector) exchange(ctx context.Context) {
-	agents := slices.DeleteFunc(slices.Clone(d.o.Members()), func(m peer.Member) bool { return m.Role != peer.Agent || m.Revision < Revision })
+	agents := slices.DeleteFunc(slices.Clone(d.o.Members()), func(m peer.Member) bool { return m.Role != peer.Agent })
 	d.mu.Lock()
 	latest, awaited := d.history.Latest, d.awaited
 	d.mu.Unlock()

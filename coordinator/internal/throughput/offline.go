@@ -50,7 +50,7 @@ func (g *Gatherer) surveyPool(now time.Time) pool {
 			s = sighting{lastSeen: now, mostCores: max(s.mostCores, cores)}
 		}
 		sightings[id] = s
-		if !isOnline && !m.GetEntry().GetDrained() && !why.IsReplaced(m) && now.Sub(s.lastSeen) <= expectedBackFor {
+		if !isOnline && !why.IsDrained(m) && !why.IsReplaced(m) && now.Sub(s.lastSeen) <= expectedBackFor {
 			p.offline[id] = s.mostCores
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// Report sums up the run times of a job's shards and retries. It is zero if units are short, or the stewards are too old to measure.
+// Report sums up the run times of a job's shards and retries. It is zero if units are short.
 type Report struct {
 	Longest               Unit   `json:"longest,omitzero"` // of the leased units
 	LongestSuccessSeconds uint64 `json:"longest_success_seconds"`

@@ -151,7 +151,7 @@ func TestJobPageListsUnfinishedUnits(t *testing.T) {
 	b, d := logIn(t, newPage(t, f, nil), submitter()), f.details
 	b.sees("/jobs/"+d.ID.String(), nil, `id="unfinished"`)
 	d.Unfinished = &browse.Unfinished{Values: map[uint64]string{77: hostile}, Unfinished: userjob.Unfinished{
-		Total: 30, Units: []userjob.UnfinishedUnit{{Number: 77, State: "running", Seconds: new(uint64(7800)), Restarts: new(uint32(3))}},
+		Total: 30, Units: []userjob.UnfinishedUnit{{Number: 77, State: "running", Seconds: new(uint64(7800)), Restarts: 3}},
 	}}
 	b.sees("/jobs/"+d.ID.String(), []string{"1 of 30", `77</th><td>running</td><td class="number">2h10m</td><td class="number">3</td><td class="long"><code>&lt;script`})
 }

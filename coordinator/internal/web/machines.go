@@ -53,9 +53,9 @@ func machineRowOf(m *gridv1.EnrolledMachine, member *peer.Member, groups []strin
 	if member != nil {
 		row.On, row.Address, row.State = true, member.Address, stateOf(*member)
 	}
-	if entry.GetDrained() && row.On {
+	if why.IsDrained(m) && row.On {
 		row.State = "drained"
-	} else if entry.GetDrained() {
+	} else if why.IsDrained(m) {
 		row.State = "off, drained"
 	}
 	if why.IsGone(m) {

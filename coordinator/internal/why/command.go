@@ -44,7 +44,7 @@ func (l lackingCommand) forgetEnded(store *records.Store) {
 func (s *Service) countCandidates(job records.Job, obstacles map[jobs.AgentID]gridv1.Obstacle, agents []peer.Member, machines []*gridv1.EnrolledMachine) Offline {
 	for _, m := range agents {
 		isDrained := func(e *gridv1.EnrolledMachine) bool {
-			return jobs.AgentID(e.GetId()) == m.ID && e.GetEntry().GetDrained()
+			return jobs.AgentID(e.GetId()) == m.ID && IsDrained(e)
 		}
 		if m.Draining && !s.lacking[job.ID][m.ID] && slices.ContainsFunc(machines, isDrained) { // A metered PC drains only for a while.
 			delete(obstacles, m.ID)

@@ -25,6 +25,15 @@ type Problem struct {
 	Remedy  string `json:"remedy"` // for the operator
 }
 
+// TooOld is the problem of a machine with gridv1.EnrolledMachine.TooOld. It does not come from gridagent doctor.
+var TooOld = Problem{
+	Code: "too_old", Fault: true, Text: "gridagent is older than " + peer.OldestRelease + ", so it is drained until it is upgraded",
+	Remedy: "upgrade gridagent; until then, stop an agent that still offers cores, because version 0.0.723 ignores drains",
+}
+
+// IsDrained reports whether an operator has drained a machine, or the coordinator has because its agent is too old.
+func IsDrained(m *gridv1.EnrolledMachine) bool { return m.GetEntry().GetDrained() || m.GetTooOld() }
+
 // Cause is a problem that explains an obstacle, and the number of agents that have both.
 type Cause struct {
 	Problem
@@ -47,6 +56,9 @@ func describeProblem(p *gridv1.MachineProblem) Problem {
 func Problems(m *gridv1.EnrolledMachine) (problems []Problem) {
 	if m.GetLeft() || IsGone(m) { // They would be taken for those of a successor.
 		return nil
+	}
+	if m.GetTooOld() {
+		problems = append(problems, TooOld)
 	}
 	for _, p := range m.GetEntry().GetDetails().GetProblems() {
 		problems = append(problems, describeProblem(p))
@@ -76,7 +88,7 @@ func explains(p *gridv1.MachineProblem, o gridv1.Obstacle) bool {
 	return slices.Contains(kind.explains, o) && (p.GetFault() || !kind.faultOnly)
 }
 
-// problemsByAgent returns the problems of the agents that are online. Gossip shows a blocked port also for older agents.
+// problemsByAgent returns the problems of the agents that are online. Gossip shows a blocked port before the next check-in does.
 func problemsByAgent(agents []peer.Member, machines []*gridv1.EnrolledMachine) map[jobs.AgentID][]*gridv1.MachineProblem {
 	problems := map[jobs.AgentID][]*gridv1.MachineProblem{}
 	for _, m := range machines {

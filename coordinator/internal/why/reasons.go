@@ -24,7 +24,7 @@ type Reason struct {
 type Explanation struct {
 	Reasons []Reason // of the agents that are online
 	Offline Offline
-	// WithoutKeepAwake is the result of CountWithoutKeepAwake, or 0 from an older coordinator.
+	// WithoutKeepAwake is the result of CountWithoutKeepAwake.
 	WithoutKeepAwake int
 }
 
@@ -126,7 +126,7 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_OTHER_JOB:
 		return "another job has its turn first", "jobs take turns as units end; gridctl priority orders your own"
 	case gridv1.Obstacle_OBSTACLE_NO_ANSWER:
-		return "no answer: a PC that has just gone off or to sleep, one that hangs, or an older gridagent", ""
+		return "no answer: a PC that has just gone off or to sleep, or one that hangs", ""
 	case gridv1.Obstacle_OBSTACLE_UNITS_FAIL:
 		return "units fail there that succeed on other PCs", "other PCs run them; the operator finds the faulty ones in gridctl nodes --all"
 	case gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED:

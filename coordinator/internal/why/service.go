@@ -126,7 +126,7 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 	for j, job := range list {
 		obstacles, excluded := map[jobs.AgentID]gridv1.Obstacle{}, s.o.Excluded(job)
 		for i, m := range agents {
-			if !job.Manifest.Group.Admits(m.ID) { // An older agent would blame its version.
+			if !job.Manifest.Group.Admits(m.ID) { // It may not answer.
 				answers[i][j] = gridv1.Obstacle_OBSTACLE_GROUP
 			}
 			s.lacking.record(job.ID, m.ID, answers[i][j])
@@ -164,14 +164,6 @@ func workingAgents(members []peer.Member, machines []*gridv1.EnrolledMachine) []
 // ask returns one agent's obstacle for each job.
 func (s *Service) ask(ctx context.Context, m peer.Member, list []records.Job) []gridv1.Obstacle {
 	answers := slices.Repeat([]gridv1.Obstacle{gridv1.Obstacle_OBSTACLE_NO_ANSWER}, len(list))
-	if m.Revision < peer.RevisionControl {
-		for i, job := range list {
-			if job.Manifest.IsNative() || len(job.Manifest.Features) > 0 {
-				answers[i] = gridv1.Obstacle_OBSTACLE_VERSION
-			}
-		}
-		return answers
-	}
 	conn, err := s.o.Dial(m.Address, m.ID)
 	if err != nil {
 		return answers
@@ -201,7 +193,7 @@ func classify(answer gridv1.Obstacle, m peer.Member, job jobs.JobID, leases []jo
 		return answer
 	case health == gridv1.AgentHealth_AGENT_HEALTH_SUSPECT:
 		return gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED
-	case answer == gridv1.Obstacle_OBSTACLE_NO_ANSWER && m.Reachable && m.Revision >= peer.RevisionControl:
+	case answer == gridv1.Obstacle_OBSTACLE_NO_ANSWER && m.Reachable:
 		return answer // It could answer, so its leases do not show that it is working.
 	case slices.Contains(leases, job):
 		return gridv1.Obstacle_OBSTACLE_NONE

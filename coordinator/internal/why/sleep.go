@@ -62,7 +62,7 @@ func isAbsent(m *gridv1.EnrolledMachine) bool { return !m.GetOn() && IsInService
 
 // IsInService reports whether a machine has not left, and is neither drained nor replaced.
 func IsInService(m *gridv1.EnrolledMachine) bool {
-	return !m.GetLeft() && !m.GetEntry().GetDrained() && !IsReplaced(m)
+	return !m.GetLeft() && !IsDrained(m) && !IsReplaced(m)
 }
 
 // supportsWake reports whether the policy key wake can have an effect on a machine. An unknown system is assumed to support it.

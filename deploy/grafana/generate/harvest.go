@@ -191,7 +191,7 @@ func disturbancePanels() []panel {
 				{legend: "Measuring late stops", expr: measuring("late")},
 				{legend: "Measuring memory and disk", expr: measuring("swapped")},
 			},
-			description: "Agents of earlier releases report no disturbances. Only Linux can measure waits for memory and the disk.",
+			description: "Only Linux can measure waits for memory and the disk.",
 		},
 	}
 }

@@ -137,13 +137,9 @@ groups:
           runbook_url: deploy/docs/operate.md#idlegridstewardssilent
 
       # On average more than once per PC and week, where sleeping PCs count too. Every PC that reports to the coordinator measures
-      # "late". The second condition covers older agents, if they are scraped; those with allowed_cores have no owner.
+      # "late".
       - alert: IdlegridOwnersDisturbed
-        expr: |
-          sum(idlegrid_recent_owner_disturbances{window="7d"}) > (sum(idlegrid_measuring_pcs{kind="late"}) > 0)
-          or
-          sum(increase(idlegrid_owner_disturbances_total[7d]) unless on (instance) last_over_time(idlegrid_agent_allowed_cores[7d]))
-          > count(up{job="idlegrid-agents"} unless on (instance) last_over_time(idlegrid_agent_allowed_cores[7d]))
+        expr: sum(idlegrid_recent_owner_disturbances{window="7d"}) > (sum(idlegrid_measuring_pcs{kind="late"}) > 0)
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -28,7 +28,8 @@ tests:
       - {series: 'idlegrid_silent_shards{job="idlegrid-coordinator", instance="c"}', values: '0x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="useful", runtime="wasm"}', values: '0+50x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="lost", runtime="wasm"}', values: '0+10x600'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="a", kind="late"}', values: '3x600'}
+      - {series: 'idlegrid_recent_owner_disturbances{window="7d", kind="late"}', values: '1x600'}
+      - {series: 'idlegrid_measuring_pcs{kind="late"}', values: '1x600'}
     promql_expr_test:
       - expr: count(ALERTS)
         eval_time: 10h
@@ -61,7 +62,8 @@ tests:
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="useful", runtime="wasm"}', values: '0+30x600'}
       - {series: 'idlegrid_offered_core_seconds_total{job="idlegrid-coordinator", instance="c"}', values: '0+120x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="lost", runtime="wasm"}', values: '0+30x600'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="a", kind="late"}', values: '0+1x600'}
+      - {series: 'idlegrid_recent_owner_disturbances{window="7d", kind="late"}', values: '5x600'}
+      - {series: 'idlegrid_measuring_pcs{kind="late"}', values: '1x600'}
     alert_rule_test:
       - {alertname: IdlegridCoordinatorGone, eval_time: 10h, exp_alerts: []}
       - {alertname: IdlegridFewAlwaysOnAgents, eval_time: 14m, exp_alerts: []}
@@ -196,36 +198,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: idlegrid-coordinator}
             exp_annotations: *gone
-
-  # Ten PCs may be disturbed ten times a week. A server that is scraped has no owner, and counts for nothing.
-  - name: owners of many PCs
-    interval: 1m
-    input_series:
-      - {series: 'up{job="idlegrid-agents", instance="1"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="2"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="3"}', values: '0x600'}
-      - {series: 'up{job="idlegrid-agents", instance="4"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="5"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="6"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="7"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="8"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="9"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="10"}', values: '1x600'}
-      - {series: 'up{job="idlegrid-agents", instance="server"}', values: '1x600'}
-      - {series: 'idlegrid_agent_allowed_cores{job="idlegrid-agents", instance="server"}', values: '8x600'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="server", kind="late"}', values: '0+1x600'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="4", kind="late"}', values: '3x60 12x540'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="5", kind="late"}', values: '0x400 2x200'}
-    alert_rule_test:
-      - {alertname: IdlegridOwnersDisturbed, eval_time: 6h, exp_alerts: []}
-      - alertname: IdlegridOwnersDisturbed
-        eval_time: 10h
-        exp_alerts:
-          - exp_labels: {severity: warning}
-            exp_annotations:
-              summary: Owners of PCs may have noticed work more than once a week each.
-              description: Work froze late after an input, or other programs waited for memory or the disk while it ran.
-              runbook_url: deploy/docs/operate.md#idlegridownersdisturbed
 
   # Four hundred cores work on units that take a day, and half a core's time is lost. What is in checkpoints is not useful yet.
   - name: long units

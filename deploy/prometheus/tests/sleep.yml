@@ -136,7 +136,6 @@ tests:
       - *up
       - {series: 'up{job="idlegrid-agents", instance="a"}', values: '1x11 0x1319 1x108'}
       - {series: 'idlegrid_agent_certificate_expiry_timestamp_seconds{job="idlegrid-agents", instance="a"}', values: '610000x11 stale _x1319 610000 1610000x107'}
-      - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="a", kind="late"}', values: '5x11 stale _x1319 5x108'}
     promql_expr_test:
       - expr: *fired
         eval_time: 5d

@@ -27,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Archive serves the jobs that have a Tally. Peers before revision 5 do not have it.
+// Archive serves the jobs that have a Tally.
 type ArchiveClient interface {
 	// List returns the archived jobs of the hours in which the caller has other ones.
 	List(ctx context.Context, in *ListArchiveRequest, opts ...grpc.CallOption) (*ListArchiveReply, error)
@@ -76,7 +76,7 @@ type Archive_PullClient = grpc.ServerStreamingClient[PullReply]
 // All implementations must embed UnimplementedArchiveServer
 // for forward compatibility.
 //
-// Archive serves the jobs that have a Tally. Peers before revision 5 do not have it.
+// Archive serves the jobs that have a Tally.
 type ArchiveServer interface {
 	// List returns the archived jobs of the hours in which the caller has other ones.
 	List(context.Context, *ListArchiveRequest) (*ListArchiveReply, error)

@@ -425,10 +425,10 @@ type SubmitReply struct {
 	Seeded uint32 `protobuf:"varint,3,opt,name=seeded,proto3" json:"seeded,omitempty"`
 	// With 0: what keeps the job from the agents that are here; empty: none is.
 	Why string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
-	// In the reply to check_bytes: the highest limits of a unit. Older coordinators leave them out.
+	// In the reply to check_bytes: the highest limits of a unit.
 	MaxMemoryBytes uint64 `protobuf:"varint,5,opt,name=max_memory_bytes,json=maxMemoryBytes,proto3" json:"max_memory_bytes,omitempty"`
 	MaxTimeoutMs   int64  `protobuf:"varint,6,opt,name=max_timeout_ms,json=maxTimeoutMs,proto3" json:"max_timeout_ms,omitempty"`
-	// In the reply to check_bytes: the longest lifetime of a job. Older coordinators leave it out.
+	// In the reply to check_bytes: the longest lifetime of a job.
 	MaxKeepSeconds int64 `protobuf:"varint,7,opt,name=max_keep_seconds,json=maxKeepSeconds,proto3" json:"max_keep_seconds,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -686,7 +686,7 @@ type AccountsReply struct {
 	// The time for which PCs were kept awake for jobs, divided by all CPU time, in the whole pool over the last seven days.
 	// Absent: nothing ran.
 	AwakePerCpu *float64 `protobuf:"fixed64,6,opt,name=awake_per_cpu,json=awakePerCpu,proto3,oneof" json:"awake_per_cpu,omitempty"`
-	// For operators. Coordinators of earlier releases omit it.
+	// For operators.
 	Idle          *PoolIdleTime `protobuf:"bytes,7,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

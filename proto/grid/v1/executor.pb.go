@@ -1176,9 +1176,7 @@ type ExecutorDone struct {
 	// Encoded jobs.Effects, or empty.
 	Effects string `protobuf:"bytes,16,opt,name=effects,proto3" json:"effects,omitempty"`
 	// An encoded jobs.Observation, from a trial run.
-	Observation string `protobuf:"bytes,17,opt,name=observation,proto3" json:"observation,omitempty"`
-	// Unused. It stays for the released Go API.
-	Disturbed     bool `protobuf:"varint,18,opt,name=disturbed,proto3" json:"disturbed,omitempty"`
+	Observation   string `protobuf:"bytes,17,opt,name=observation,proto3" json:"observation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1332,13 +1330,6 @@ func (x *ExecutorDone) GetObservation() string {
 	return ""
 }
 
-func (x *ExecutorDone) GetDisturbed() bool {
-	if x != nil {
-		return x.Disturbed
-	}
-	return false
-}
-
 // ExecutorState is how a file of a checkpoint begins: all of a unit's state but what its sections hold.
 type ExecutorState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1359,7 +1350,6 @@ type ExecutorState struct {
 	MemoryRefused uint64 `protobuf:"varint,9,opt,name=memory_refused,json=memoryRefused,proto3" json:"memory_refused,omitempty"`
 	Refusal       string `protobuf:"bytes,10,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	StdoutOver    bool   `protobuf:"varint,11,opt,name=stdout_over,json=stdoutOver,proto3" json:"stdout_over,omitempty"`
-	StderrOver    bool   `protobuf:"varint,12,opt,name=stderr_over,json=stderrOver,proto3" json:"stderr_over,omitempty"`
 	// The highest inode number of the file system.
 	LastInode uint64 `protobuf:"varint,13,opt,name=last_inode,json=lastInode,proto3" json:"last_inode,omitempty"`
 	// In the order of their keys.
@@ -1474,13 +1464,6 @@ func (x *ExecutorState) GetRefusal() string {
 func (x *ExecutorState) GetStdoutOver() bool {
 	if x != nil {
 		return x.StdoutOver
-	}
-	return false
-}
-
-func (x *ExecutorState) GetStderrOver() bool {
-	if x != nil {
-		return x.StderrOver
 	}
 	return false
 }
@@ -1677,7 +1660,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xd4\x04\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xc7\x04\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1696,8 +1679,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\bomission\x18\x0e \x01(\tR\bomission\x12%\n" +
 	"\x0emissing_output\x18\x0f \x01(\tR\rmissingOutput\x12\x18\n" +
 	"\aeffects\x18\x10 \x01(\tR\aeffects\x12 \n" +
-	"\vobservation\x18\x11 \x01(\tR\vobservation\x12\x1c\n" +
-	"\tdisturbed\x18\x12 \x01(\bR\tdisturbed\"\xeb\x03\n" +
+	"\vobservation\x18\x11 \x01(\tR\vobservationJ\x04\b\x12\x10\x13R\tdisturbed\"\xdd\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +
@@ -1711,15 +1693,13 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\arefusal\x18\n" +
 	" \x01(\tR\arefusal\x12\x1f\n" +
 	"\vstdout_over\x18\v \x01(\bR\n" +
-	"stdoutOver\x12\x1f\n" +
-	"\vstderr_over\x18\f \x01(\bR\n" +
-	"stderrOver\x12\x1d\n" +
+	"stdoutOver\x12\x1d\n" +
 	"\n" +
 	"last_inode\x18\r \x01(\x04R\tlastInode\x124\n" +
 	"\bsections\x18\x0e \x03(\v2\x18.grid.v1.ExecutorSectionR\bsections\x12\x19\n" +
 	"\bout_full\x18\x0f \x01(\tR\aoutFull\x12\x1f\n" +
 	"\vstderr_tail\x18\x10 \x01(\fR\n" +
-	"stderrTail\"i\n" +
+	"stderrTailJ\x04\b\f\x10\rR\vstderr_over\"i\n" +
 	"\x0fExecutorSection\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +

@@ -35,7 +35,7 @@ type MachineDetails struct {
 	Revision uint32 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Such as win-64, if the sandbox is ready.
 	NativePlatform string `protobuf:"bytes,6,opt,name=native_platform,json=nativePlatform,proto3" json:"native_platform,omitempty"`
-	// The sandbox has also installed, activated and run a test package. Older agents do not try that.
+	// The sandbox has also installed, activated and run a test package.
 	PackagesTested bool `protobuf:"varint,7,opt,name=packages_tested,json=packagesTested,proto3" json:"packages_tested,omitempty"`
 	// The policy key wake is on and has effect: the machine is an office PC with Linux or Windows.
 	Wake bool `protobuf:"varint,8,opt,name=wake,proto3" json:"wake,omitempty"`
@@ -44,7 +44,7 @@ type MachineDetails struct {
 	// With wake: why the PC may not wake even so. The values are battery, modern-standby, no-sleep, no-packets and no-timer.
 	// Later releases may add others.
 	WakeLimits []string `protobuf:"bytes,10,rep,name=wake_limits,json=wakeLimits,proto3" json:"wake_limits,omitempty"`
-	// The warnings and faults of gridagent doctor. Older agents send none.
+	// The warnings and faults of gridagent doctor.
 	Problems []*MachineProblem `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
 	// Absent: the agent is older than upgrades through the grid.
 	Upgrade *UpgradeReport `protobuf:"bytes,12,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
@@ -550,8 +550,10 @@ type MachineEntry struct {
 	Namesakes [][]byte `protobuf:"bytes,13,rep,name=namesakes,proto3" json:"namesakes,omitempty"`
 	// When an operator last cleared the faults, in seconds since 1970. Stewards of earlier jobs add no more.
 	FaultsCleared int64 `protobuf:"varint,14,opt,name=faults_cleared,json=faultsCleared,proto3" json:"faults_cleared,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The coordinator has drained the agent because it was too old, and the agent has not reported the end of that drain.
+	DrainedForVersion bool `protobuf:"varint,15,opt,name=drained_for_version,json=drainedForVersion,proto3" json:"drained_for_version,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *MachineEntry) Reset() {
@@ -682,6 +684,13 @@ func (x *MachineEntry) GetFaultsCleared() int64 {
 	return 0
 }
 
+func (x *MachineEntry) GetDrainedForVersion() bool {
+	if x != nil {
+		return x.DrainedForVersion
+	}
+	return false
+}
+
 // MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
 // With reported_by, it records instead that the machine gave wrong results, according to the job's submitter.
 type MachineFault struct {
@@ -808,7 +817,9 @@ type EnrolledMachine struct {
 	Successors [][]byte `protobuf:"bytes,8,rep,name=successors,proto3" json:"successors,omitempty"`
 	// Set if the machine has been off for so long that its certificate has expired: the latest day (UTC) on which it can have been
 	// on, in seconds since 1970. It follows from the week of its latest certificate.
-	AbsentSince   int64 `protobuf:"varint,9,opt,name=absent_since,json=absentSince,proto3" json:"absent_since,omitempty"`
+	AbsentSince int64 `protobuf:"varint,9,opt,name=absent_since,json=absentSince,proto3" json:"absent_since,omitempty"`
+	// Its agent is older than the oldest release that may share the pool. The coordinator drains it until it is upgraded.
+	TooOld        bool `protobuf:"varint,10,opt,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,9 +917,16 @@ func (x *EnrolledMachine) GetAbsentSince() int64 {
 	return 0
 }
 
+func (x *EnrolledMachine) GetTooOld() bool {
+	if x != nil {
+		return x.TooOld
+	}
+	return false
+}
+
 type InventoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// List also returns the machines that have left, and sets EnrolledMachine.successors.
+	// Always set for List. Without it, a coordinator of 0.0.2103 omits the machines that have left, and EnrolledMachine.successors.
 	WithLeft bool `protobuf:"varint,1,opt,name=with_left,json=withLeft,proto3" json:"with_left,omitempty"`
 	// Platforms also counts programs. The request names none, because a job's command may be confidential.
 	CountPrograms bool `protobuf:"varint,2,opt,name=count_programs,json=countPrograms,proto3" json:"count_programs,omitempty"`
@@ -1016,11 +1034,11 @@ func (x *InventoryReply) GetMachines() []*EnrolledMachine {
 type PlatformsReply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Native []string               `protobuf:"bytes,1,rep,name=native,proto3" json:"native,omitempty"`
-	// The cores that agents with a working sandbox offer now, in use or not. Absent: the coordinator is older.
+	// The cores that agents with a working sandbox offer now, in use or not.
 	NativeCores *uint32 `protobuf:"varint,2,opt,name=native_cores,json=nativeCores,proto3,oneof" json:"native_cores,omitempty"`
 	// Those of native on which a machine reports packages_tested.
 	PackagesTested []string `protobuf:"bytes,3,rep,name=packages_tested,json=packagesTested,proto3" json:"packages_tested,omitempty"`
-	// Absent: it was not requested, or the coordinator is older.
+	// Absent: it was not requested.
 	Programs      *ProgramCounts `protobuf:"bytes,4,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1766,7 +1784,7 @@ type TokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token's text. Revoke also accepts six or more leading characters of its ID.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	// For Register: the mail address of the submitter who joins with it. Older coordinators ignore it, which their reply shows.
+	// For Register: the mail address of the submitter who joins with it.
 	Mail          string `protobuf:"bytes,2,opt,name=mail,proto3" json:"mail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2387,7 +2405,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x05stamp\x18\x05 \x01(\fR\x05stamp\x12\x1f\n" +
 	"\vkey_revoked\x18\x06 \x01(\bR\n" +
 	"keyRevoked\x12/\n" +
-	"\aupgrade\x18\a \x01(\v2\x15.grid.v1.UpgradeOfferR\aupgrade\"\x97\x04\n" +
+	"\aupgrade\x18\a \x01(\v2\x15.grid.v1.UpgradeOfferR\aupgrade\"\xc7\x04\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -2404,7 +2422,8 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x10unanswered_wakes\x18\v \x01(\rR\x0funansweredWakes\x123\n" +
 	"\x15measured_disturbances\x18\f \x03(\tR\x14measuredDisturbances\x12\x1c\n" +
 	"\tnamesakes\x18\r \x03(\fR\tnamesakes\x12%\n" +
-	"\x0efaults_cleared\x18\x0e \x01(\x03R\rfaultsClearedB\n" +
+	"\x0efaults_cleared\x18\x0e \x01(\x03R\rfaultsCleared\x12.\n" +
+	"\x13drained_for_version\x18\x0f \x01(\bR\x11drainedForVersionB\n" +
 	"\n" +
 	"\b_drained\"\xe1\x01\n" +
 	"\fMachineFault\x12\x10\n" +
@@ -2416,7 +2435,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\aexample\x18\x06 \x01(\tR\aexample\x12\x1f\n" +
 	"\vreported_by\x18\a \x01(\tR\n" +
 	"reportedBy\x12\x1a\n" +
-	"\bcompared\x18\b \x01(\rR\bcompared\"\x89\x02\n" +
+	"\bcompared\x18\b \x01(\rR\bcompared\"\xa2\x02\n" +
 	"\x0fEnrolledMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12$\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
@@ -2428,7 +2447,9 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
 	"successors\x18\b \x03(\fR\n" +
 	"successors\x12!\n" +
-	"\fabsent_since\x18\t \x01(\x03R\vabsentSince\"l\n" +
+	"\fabsent_since\x18\t \x01(\x03R\vabsentSince\x12\x17\n" +
+	"\atoo_old\x18\n" +
+	" \x01(\bR\x06tooOld\"l\n" +
 	"\x10InventoryRequest\x12\x1b\n" +
 	"\twith_left\x18\x01 \x01(\bR\bwithLeft\x12%\n" +
 	"\x0ecount_programs\x18\x02 \x01(\bR\rcountPrograms\x12\x14\n" +

@@ -27,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Notices spreads sleep notices between peers of revision 3 and later.
+// Notices spreads sleep notices between peers.
 type NoticesClient interface {
 	// Compare returns the versions of this peer's notices, unless the caller has the same.
 	Compare(ctx context.Context, in *CompareNoticesRequest, opts ...grpc.CallOption) (*CompareNoticesReply, error)
@@ -67,7 +67,7 @@ func (c *noticesClient) Trade(ctx context.Context, in *TradeNoticesRequest, opts
 // All implementations must embed UnimplementedNoticesServer
 // for forward compatibility.
 //
-// Notices spreads sleep notices between peers of revision 3 and later.
+// Notices spreads sleep notices between peers.
 type NoticesServer interface {
 	// Compare returns the versions of this peer's notices, unless the caller has the same.
 	Compare(context.Context, *CompareNoticesRequest) (*CompareNoticesReply, error)
@@ -175,7 +175,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Wakeup wakes sleeping PCs. Peers of revision 3 and later serve it.
+// Wakeup wakes sleeping PCs. All peers serve it.
 type WakeupClient interface {
 	// Send broadcasts a magic packet, if the PC's newest notice allows that and the PC is in a subnet of this peer.
 	Send(ctx context.Context, in *SendPacketRequest, opts ...grpc.CallOption) (*SendPacketReply, error)
@@ -215,7 +215,7 @@ func (c *wakeupClient) Greet(ctx context.Context, in *GreetRequest, opts ...grpc
 // All implementations must embed UnimplementedWakeupServer
 // for forward compatibility.
 //
-// Wakeup wakes sleeping PCs. Peers of revision 3 and later serve it.
+// Wakeup wakes sleeping PCs. All peers serve it.
 type WakeupServer interface {
 	// Send broadcasts a magic packet, if the PC's newest notice allows that and the PC is in a subnet of this peer.
 	Send(context.Context, *SendPacketRequest) (*SendPacketReply, error)

@@ -340,7 +340,7 @@ type Scope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Shard uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
-	// Without a job: leaves out the archived jobs. A peer before revision 5 ignores it.
+	// Always set without a job, and not read. Without it, a peer of 0.0.2103 also compares the archived jobs.
 	Unarchived    bool `protobuf:"varint,3,opt,name=unarchived,proto3" json:"unarchived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -775,7 +775,7 @@ type PullRequest struct {
 	Scope *Scope                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Empty: everything in the scope.
 	Ids [][]byte `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
-	// Asks for IDs instead of records. A peer before revision 4 ignores it.
+	// Asks for IDs instead of records.
 	Listing       *Listing `protobuf:"bytes,3,opt,name=listing,proto3" json:"listing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1060,7 +1060,7 @@ type ExchangeRequest struct {
 	TransferBytes uint64 `protobuf:"varint,12,opt,name=transfer_bytes,json=transferBytes,proto3" json:"transfer_bytes,omitempty"`
 	// With copy_slots: the bytes a second that the agent's network limit or slow link allows; 0: no known bound.
 	NetworkRate uint64 `protobuf:"varint,13,opt,name=network_rate,json=networkRate,proto3" json:"network_rate,omitempty"`
-	// Only for a job with memory_ceiling_bytes. Older agents leave it out.
+	// Only for a job with memory_ceiling_bytes.
 	Memory *AgentMemory `protobuf:"bytes,14,opt,name=memory,proto3" json:"memory,omitempty"`
 	// The agent has no free slot, and would pause a long unit for a few minutes. It wants no bundle that is known to be long.
 	Preempting bool `protobuf:"varint,15,opt,name=preempting,proto3" json:"preempting,omitempty"`
@@ -1068,7 +1068,7 @@ type ExchangeRequest struct {
 	NotStarted bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
 	// Only with aside, from another steward of the shard.
 	RunLog *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
-	// Of the held bundles that started at least ten seconds ago. Older agents leave it out.
+	// Of the held bundles that started at least ten seconds ago.
 	Progress []*RunProgress `protobuf:"bytes,22,rep,name=progress,proto3" json:"progress,omitempty"`
 	// Units that have failed on this agent under a trial lease. The steward forgets the agent's earlier checkpoints of them.
 	DiscardedCheckpoints []uint64 `protobuf:"varint,23,rep,packed,name=discarded_checkpoints,json=discardedCheckpoints,proto3" json:"discarded_checkpoints,omitempty"`
@@ -2332,9 +2332,9 @@ type SummaryRequest struct {
 	LentUnits uint32 `protobuf:"varint,2,opt,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
 	// SHA-256 over the sorted lessees of an earlier reply. Optional.
 	KnownLessees []byte `protobuf:"bytes,3,opt,name=known_lessees,json=knownLessees,proto3" json:"known_lessees,omitempty"`
-	// Asks only for a new count of this steward's reports. Only for the coordinator. A peer before revision 5 ignores it.
+	// Asks only for a new count of this steward's reports. Only for the coordinator.
 	Count bool `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
-	// How many unfinished units to list, at most 10000. A peer before revision 7 ignores it.
+	// How many unfinished units to list, at most 10000.
 	UnfinishedUnits uint32 `protobuf:"varint,5,opt,name=unfinished_units,json=unfinishedUnits,proto3" json:"unfinished_units,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2446,9 +2446,9 @@ type SummaryReply struct {
 	OfflineKeepers [][]byte `protobuf:"bytes,23,rep,name=offline_keepers,json=offlineKeepers,proto3" json:"offline_keepers,omitempty"`
 	// The shard has only failed so far, on one or two agents. Its units wait for agents that are off, asleep or in use.
 	AwaitsOtherAgents bool `protobuf:"varint,21,opt,name=awaits_other_agents,json=awaitsOtherAgents,proto3" json:"awaits_other_agents,omitempty"`
-	// One of those failures. Absent: none since this steward started, or the agents are older.
+	// One of those failures. Absent: none since this steward started.
 	FailureSample *FailureSample `protobuf:"bytes,22,opt,name=failure_sample,json=failureSample,proto3" json:"failure_sample,omitempty"`
-	// Absent: no unit has been leased for a minute, or the steward is older.
+	// Absent: no unit has been leased for a minute.
 	RunTimes *RunTimes `protobuf:"bytes,24,opt,name=run_times,json=runTimes,proto3" json:"run_times,omitempty"`
 	// The answer to SummaryRequest.count, without keepers.
 	Count *ShardTally `protobuf:"bytes,26,opt,name=count,proto3" json:"count,omitempty"`
@@ -3620,7 +3620,7 @@ type GetRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Job    []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Digest []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
-	// If present, only the bytes from offset on that have this size and digest are wanted. Peers before revision 2 ignore it.
+	// If present, only the bytes from offset on that have this size and digest are wanted.
 	Range  *Blob `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The caller resumes a download, and has this many of the first bytes. The peer may send them all the same.
@@ -3950,8 +3950,7 @@ type PutHeader struct {
 	// this unit go.
 	Unit uint64   `protobuf:"varint,4,opt,name=unit,proto3" json:"unit,omitempty"`
 	Keep [][]byte `protobuf:"bytes,5,rep,name=keep,proto3" json:"keep,omitempty"`
-	// Only from the coordinator, and for an input: no bytes follow, and the holder fetches them from this agent. Peers before
-	// revision 3 ignore it, and refuse the blob as too short.
+	// Only from the coordinator, and for an input: no bytes follow, and the holder fetches them from this agent.
 	Source        []byte `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4120,9 +4119,7 @@ func (*ReleaseReply) Descriptor() ([]byte, []int) {
 type PutReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A signed Receipt.
-	Receipt *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// Never set, and ignored. Older agents send the coordinator their network limit here, in bytes a second.
-	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
+	Receipt       *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4162,13 +4159,6 @@ func (x *PutReply) GetReceipt() *Envelope {
 		return x.Receipt
 	}
 	return nil
-}
-
-func (x *PutReply) GetRateLimit() int64 {
-	if x != nil {
-		return x.RateLimit
-	}
-	return 0
 }
 
 type PutProgressRequest struct {
@@ -4218,9 +4208,7 @@ func (x *PutProgressRequest) GetDigest() []byte {
 type PutProgressReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Zero if the caller has no such Put here. A compressed chunk counts with its content.
-	Received int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
-	// As in PutReply.
-	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
+	Received      int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4258,13 +4246,6 @@ func (*PutProgressReply) Descriptor() ([]byte, []int) {
 func (x *PutProgressReply) GetReceived() int64 {
 	if x != nil {
 		return x.Received
-	}
-	return 0
-}
-
-func (x *PutProgressReply) GetRateLimit() int64 {
-	if x != nil {
-		return x.RateLimit
 	}
 	return 0
 }
@@ -4684,7 +4665,7 @@ type Revocation struct {
 	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
 	// For people; all peers have it.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The holder gave the key up, and its reports still count. Released peers ignore this and recompute them.
+	// The holder gave the key up, and its reports still count.
 	Left bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
 	// Not a real key. Peers replace their list only with a longer one, so any other change needs such an entry.
 	Filler        bool `protobuf:"varint,5,opt,name=filler,proto3" json:"filler,omitempty"`
@@ -5413,17 +5394,15 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eReleaseRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\x04R\x05units\"\x0e\n" +
-	"\fReleaseReply\"V\n" +
+	"\fReleaseReply\"I\n" +
 	"\bPutReply\x12+\n" +
-	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\x12\x1d\n" +
-	"\n" +
-	"rate_limit\x18\x02 \x01(\x03R\trateLimit\",\n" +
+	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceiptJ\x04\b\x02\x10\x03R\n" +
+	"rate_limit\",\n" +
 	"\x12PutProgressRequest\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\fR\x06digest\"M\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\"@\n" +
 	"\x10PutProgressReply\x12\x1a\n" +
-	"\breceived\x18\x01 \x01(\x03R\breceived\x12\x1d\n" +
-	"\n" +
-	"rate_limit\x18\x02 \x01(\x03R\trateLimit\"\r\n" +
+	"\breceived\x18\x01 \x01(\x03R\breceivedJ\x04\b\x02\x10\x03R\n" +
+	"rate_limit\"\r\n" +
 	"\vListRequest\"s\n" +
 	"\tListReply\x12)\n" +
 	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\x12\x18\n" +

@@ -464,14 +464,14 @@ type BlobsClient interface {
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetReply], error)
 	Have(ctx context.Context, in *HaveRequest, opts ...grpc.CallOption) (*HaveReply, error)
 	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified. Before it reads the bytes, the
-	// receiver sends the name of a Compression as the metadata "idlegrid-compression". Older peers do not.
+	// receiver sends the name of a Compression as the metadata "idlegrid-compression".
 	Put(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PutRequest, PutReply], error)
 	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
-	// and a forwarded Put has no bytes. Older peers do not implement it.
+	// and a forwarded Put has no bytes.
 	Progress(ctx context.Context, in *PutProgressRequest, opts ...grpc.CallOption) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseReply, error)
-	// Announce is called by an agent in this subnet before it downloads a blob from another subnet. Since revision 6.
+	// Announce is called by an agent in this subnet before it downloads a blob from another subnet.
 	Announce(ctx context.Context, in *AnnounceDownloadRequest, opts ...grpc.CallOption) (*AnnounceDownloadReply, error)
 }
 
@@ -564,14 +564,14 @@ type BlobsServer interface {
 	Get(*GetRequest, grpc.ServerStreamingServer[GetReply]) error
 	Have(context.Context, *HaveRequest) (*HaveReply, error)
 	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified. Before it reads the bytes, the
-	// receiver sends the name of a Compression as the metadata "idlegrid-compression". Older peers do not.
+	// receiver sends the name of a Compression as the metadata "idlegrid-compression".
 	Put(grpc.ClientStreamingServer[PutRequest, PutReply]) error
 	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
-	// and a forwarded Put has no bytes. Older peers do not implement it.
+	// and a forwarded Put has no bytes.
 	Progress(context.Context, *PutProgressRequest) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(context.Context, *ReleaseRequest) (*ReleaseReply, error)
-	// Announce is called by an agent in this subnet before it downloads a blob from another subnet. Since revision 6.
+	// Announce is called by an agent in this subnet before it downloads a blob from another subnet.
 	Announce(context.Context, *AnnounceDownloadRequest) (*AnnounceDownloadReply, error)
 	mustEmbedUnimplementedBlobsServer()
 }

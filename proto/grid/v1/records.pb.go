@@ -428,7 +428,7 @@ type Manifest struct {
 	Copies int32 `protobuf:"zigzag32,31,opt,name=copies,proto3" json:"copies,omitempty"`
 	// Like outputs, but a unit fails unless each of them selects a file. Feature "required-outputs".
 	RequiredOutputs []string `protobuf:"bytes,32,rep,name=required_outputs,json=requiredOutputs,proto3" json:"required_outputs,omitempty"`
-	// Folders that exist in a native unit's working directory without any input. Feature "folders", if the job refers to one.
+	// Folders that exist in a native unit's working directory without any input.
 	Folders []string `protobuf:"bytes,33,rep,name=folders,proto3" json:"folders,omitempty"`
 	// Agents that must not run this job, by the first four bytes of their IDs, big-endian. Ascending. Feature "avoid".
 	Avoid []uint32 `protobuf:"fixed32,34,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
@@ -436,22 +436,19 @@ type Manifest struct {
 	VerifyPercent float64 `protobuf:"fixed64,35,opt,name=verify_percent,json=verifyPercent,proto3" json:"verify_percent,omitempty"`
 	// The relative difference up to which that client takes two numbers in results for equal. Agents ignore it.
 	Tolerance float64 `protobuf:"fixed64,36,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
-	// A conda package is not known to be public, so agents delete the environment after the job. Older agents keep it.
+	// A conda package is not known to be public, so agents delete the environment after the job.
 	PrivatePackages bool `protobuf:"varint,37,opt,name=private_packages,json=privatePackages,proto3" json:"private_packages,omitempty"`
 	// Set in a confidential job, whose program blob is an encrypted SecretContents. Feature "confidential".
 	Group *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
-	// The submitter needs no observations, so no unit gets a trial run. Older agents ignore it.
+	// The submitter needs no observations, so no unit gets a trial run.
 	Unobserved bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
 	// Files, folders and globs from which a native program resumes by itself. Feature "restart-files".
 	RestartFiles []string `protobuf:"bytes,40,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
-	// The submitter stated no memory limit, so a native unit that exceeds memory_bytes runs again with more, up to this. Older agents
-	// ignore it, and report the failure.
+	// The submitter stated no memory limit, so a native unit that exceeds memory_bytes runs again with more, up to this.
 	MemoryCeilingBytes uint64 `protobuf:"varint,41,opt,name=memory_ceiling_bytes,json=memoryCeilingBytes,proto3" json:"memory_ceiling_bytes,omitempty"`
 	// The submitter stated no timeout, so timeout_ms is the grid's maximum. A unit that reaches it has failed, whatever retries says.
-	// Older peers ignore it, and retry the unit.
 	TimeoutIsDefault bool `protobuf:"varint,42,opt,name=timeout_is_default,json=timeoutIsDefault,proto3" json:"timeout_is_default,omitempty"`
 	// Orders the jobs of one second, and gives equal ones different IDs: the nanoseconds of created, followed by 32 random bits.
-	// Older peers ignore it.
 	Nonce uint64 `protobuf:"fixed64,43,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// A program reads the results through gridctl serve, so the coordinator sends no mail about the job. Other peers ignore it.
 	NoMail        bool `protobuf:"varint,44,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`

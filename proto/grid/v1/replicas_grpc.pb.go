@@ -26,7 +26,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Replicas is served by agents, as the stewards of shards. Older agents do not have it.
+// Replicas is served by agents, as the stewards of shards.
 type ReplicasClient interface {
 	// Recheck asks the holders of packs that the caller could not read whether they still have them, without waiting for the
 	// hourly survey. The steward reopens the units of the packs that it finds lost. It relies on the holders, not on the caller.
@@ -55,7 +55,7 @@ func (c *replicasClient) Recheck(ctx context.Context, in *RecheckRequest, opts .
 // All implementations must embed UnimplementedReplicasServer
 // for forward compatibility.
 //
-// Replicas is served by agents, as the stewards of shards. Older agents do not have it.
+// Replicas is served by agents, as the stewards of shards.
 type ReplicasServer interface {
 	// Recheck asks the holders of packs that the caller could not read whether they still have them, without waiting for the
 	// hourly survey. The steward reopens the units of the packs that it finds lost. It relies on the holders, not on the caller.

@@ -541,7 +541,7 @@ func (x *JobControl) GetPriority() int32 {
 	return 0
 }
 
-// StopUnits is a record by which a job's submitter or an operator ends some units. Since revision 7.
+// StopUnits is a record by which a job's submitter or an operator ends some units.
 type StopUnits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`

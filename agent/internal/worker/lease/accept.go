@@ -90,7 +90,7 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 }
 
 // SetCopies records which bundles are copies. All others are not, or no longer. It must follow each call of Accept. A unit that resumes
-// after being parked never counts as a copy, because older stewards list it as one even if it is the furthest run.
+// after being parked never counts as a copy.
 func (t *Table) SetCopies(copies []*gridv1.Run) {
 	listed := map[uint64]bool{}
 	for _, number := range Numbers(copies) {

@@ -93,6 +93,6 @@ func (s *Stewards) Exchange(ctx context.Context, to peer.Member, req *gridv1.Exc
 
 // SendManifests gives a steward the jobs that it lacks.
 func (s *Stewards) SendManifests(ctx context.Context, conn grpc.ClientConnInterface) error {
-	_, err := s.Store.Sync(ctx, conn, records.Scope{Unarchived: true}, records.Offering)
+	_, err := s.Store.Sync(ctx, conn, records.Scope{}, records.Offering)
 	return err
 }

@@ -25,7 +25,7 @@ func (c *collector) restoreReports(ctx context.Context, status job.Status) {
 	if status.Accepted < c.accepted && !slices.Equal(stewards, c.stewards) {
 		if err := c.pushSavedReports(ctx); err != nil && ctx.Err() == nil {
 			c.note("the job's stewards have changed, and some finished units may run again; their saved results are kept: " + err.Error())
-			if jobs.KindOf(err) != jobs.Denied { // Older stewards, for example, deny every report from a submitter.
+			if jobs.KindOf(err) != jobs.Denied {
 				return // The next poll tries again.
 			}
 		}

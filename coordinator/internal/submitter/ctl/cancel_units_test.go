@@ -150,27 +150,6 @@ func TestStopUsesTheNumbersOfAJobWithReusedResults(t *testing.T) {
 	})
 }
 
-func TestOlderAgentsAreNamed(t *testing.T) {
-	atDesk(t, 1, 2, func(d *desk) {
-		for _, pc := range d.grid.Agents {
-			pc.Stop()
-			pc.Revision = peer.RevisionStop - 1
-			pc.Start()
-		}
-		d.grid.AwaitPool(2)
-		d.submitHanging()
-		d.expect(exitDone, "gridctl status study --units").mustMention(d.t, "an older gridagent")
-		d.run("gridctl cancel study --unit 2").mustMention(d.t, "stopping single units needs a newer gridagent")
-		second := d.stewards()[1]
-		second.Stop()
-		second.Revision = peer.Revision
-		second.Start()
-		d.grid.AwaitPool(2)
-		time.Sleep(time.Minute)
-		d.expect(exitDone, "gridctl cancel study --unit 2").mustMention(d.t, "counts stops as failures", "gridctl release")
-	})
-}
-
 func TestStopDoesNotHideTheNextFailure(t *testing.T) {
 	atDesk(t, 1, 3, func(d *desk) {
 		d.writeJob(2, "copies: 0")

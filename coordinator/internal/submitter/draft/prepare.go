@@ -113,7 +113,7 @@ func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 	deliveries := results.UserWritten().Deliveries(filepath.Dir(source.Path))
 	var marks []string
 	options := manifest.Options{
-		ReadWorkbook: workbook.Read, Allow: o.Allow, GridLimits: true,
+		ReadWorkbook: workbook.Read, Allow: o.Allow,
 		Check: func(name string, wasm []byte) (err error) {
 			d.Support[name], err = executor.Inspect(wasm)
 			return err
@@ -218,9 +218,6 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 
 func (d *Draft) applyDefaults() {
 	m := &d.Spec.Job
-	if d.Support[d.Spec.Program].RedirectsStreams {
-		m.RequireRedirection()
-	}
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
 	m.Unobserved = m.IsNative() && d.hasWholeFolder()
 }

@@ -4,10 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/jobs"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
@@ -35,22 +33,9 @@ func TestRisksOfCPrograms(t *testing.T) {
 	os.WriteFile("p.wasm", []byte(cLike), 0o600)
 	var messages string
 	source := Source{Path: Stdin, Stdin: strings.NewReader("{name: c, program: p.wasm, units: 1}")}
-	f, err := Prepare(t.Context(), source, Options{Purpose: Check, Notify: func(n notice.Notice) { messages += n.Text }})
+	_, err := Prepare(t.Context(), source, Options{Purpose: Check, Notify: func(n notice.Notice) { messages += n.Text }})
 	if err != nil || !strings.Contains(messages, "--stack-first") {
 		t.Fatalf("got %q, %v", messages, err)
-	}
-	build, err := f.Spec.Build(jobs.KeyID{1}, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := build.Manifest
-	if err := m.Supported(); err != nil || strings.Join(m.Features, " ") != "redirect" {
-		t.Errorf("features %q, %v", m.Features, err)
-	}
-	with, _ := m.Identity()
-	m.Features = nil
-	if without, _ := m.Identity(); with != without {
-		t.Error("the feature changes the job's random seeds")
 	}
 }
 

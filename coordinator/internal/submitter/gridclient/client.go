@@ -107,9 +107,7 @@ func New(o Options) (*Client, error) {
 	routes := &relay.Dialer{Direct: o.Dial, Via: g.relayFor, OnRelay: o.OnRelay}
 	g.dialer = rpc.NewDialer(rpc.DialOptions{
 		Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check, SharedIdentity: true,
-		AllowsManyConnections: func(id jobs.KeyID) bool {
-			return !routes.HasRelayed() && g.hasRevision(id, peer.RevisionManyConnections)
-		},
+		AllowsManyConnections: func() bool { return !routes.HasRelayed() },
 	})
 	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
 	return g, nil
@@ -185,11 +183,6 @@ func (g *Client) ID() jobs.KeyID { return g.Identity().ID() }
 
 // Members returns the pool as last seen. The caller must not modify it.
 func (g *Client) Members() []peer.Member { return g.pool.Load().members }
-
-// hasRevision reports whether a peer is in the pool with at least that revision.
-func (g *Client) hasRevision(id jobs.KeyID, revision int) bool {
-	return slices.ContainsFunc(g.Members(), func(m peer.Member) bool { return m.ID == id && m.Revision >= revision })
-}
 
 // TempDir returns a folder for temporary files, which Close deletes.
 func (g *Client) TempDir() string { return g.temp.Path }

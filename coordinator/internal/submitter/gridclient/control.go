@@ -38,11 +38,6 @@ func (g *Client) ChangeControl(ctx context.Context, id jobs.JobID, change func(*
 		if err := job.CheckControl(next, g.ID()); err != nil {
 			return err
 		}
-		if next.Held && !base.Held {
-			if err := peer.RequireStewards(g.Members(), peer.RevisionControl, "hold"); err != nil {
-				return err
-			}
-		}
 		if _, err := g.Publish(ctx, job, record.TypeControl, next.Encode()); err != nil {
 			return err
 		}
@@ -101,7 +96,7 @@ func (g *Client) ReloadJob(ctx context.Context, job records.Job) (records.Job, e
 	if i := slices.IndexFunc(first, func(m peer.Member) bool { return m.Role == peer.Coordinator }); i > 0 {
 		first[0], first[i] = first[i], first[0]
 	}
-	if err := g.loadJobsFrom(ctx, append(costlySourcesLast(first), others...), familyFilter(job)); err != nil {
+	if err := g.loadJobsFrom(ctx, append(unreachableLast(first), others...), familyFilter(job)); err != nil {
 		return job, err
 	}
 	return g.Store.Job(job.ID)

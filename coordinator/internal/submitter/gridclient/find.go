@@ -157,15 +157,20 @@ func (g *Client) coordinator(ctx context.Context) (blobs.Peer, error) {
 // coordinatorMember returns the coordinator as the pool sees it.
 func (g *Client) coordinatorMember() (peer.Member, error) {
 	for _, m := range g.Members() {
-		if m.Role == peer.Coordinator {
+		if m.Role == peer.Coordinator && m.Revision < peer.OldestRevision {
+			return peer.Member{}, jobs.Errorf(jobs.Unsupported, "the coordinator is older than %s, which this gridctl needs", peer.OldestRelease)
+		} else if m.Role == peer.Coordinator {
 			return m, nil
 		}
 	}
 	return peer.Member{}, jobs.Errorf(jobs.Unavailable, "it is not in the pool")
 }
 
-// needsCoordinator explains an error that may come from the coordinator's absence.
+// needsCoordinator explains an error that may come from the coordinator's absence or version.
 func needsCoordinator(what string, err error) error {
+	if jobs.KindOf(err) == jobs.Unsupported && jobs.HintOf(err) == "" {
+		return jobs.WithHint(err, "ask the operator to upgrade gridcoordinator")
+	}
 	if jobs.KindOf(err) != jobs.Unavailable || isBusy(err) {
 		return err
 	}

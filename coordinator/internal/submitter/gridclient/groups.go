@@ -21,13 +21,9 @@ const maxGoneListed = 3
 
 // CallGroups makes one call to the coordinator's list of groups.
 func (g *Client) CallGroups(ctx context.Context, call func(context.Context, gridv1.GroupsClient) error) error {
-	err := g.CallCoordinator(ctx, "a group", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	return g.CallCoordinator(ctx, "a group", func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		return call(ctx, gridv1.NewGroupsClient(conn))
 	})
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "groups need a newer coordinator"), "ask the operator to upgrade gridcoordinator")
-	}
-	return err
 }
 
 // Groups returns the groups that this user may see or, unless name is empty, the one with that name.
@@ -102,15 +98,10 @@ type Submission struct {
 // RemoveFiles removes the encrypted copies of the job's files. Closing the client does that too.
 func (s Submission) RemoveFiles() error { return os.RemoveAll(s.ciphertexts) }
 
-// ForSubmission packs a job's small files if the pool is new enough for that. It encrypts the job for group, which is the result
-// of GroupOf.
+// ForSubmission packs a job's small files. It encrypts the job for group, which is the result of GroupOf.
 func (g *Client) ForSubmission(ctx context.Context, build *manifest.Build, group *gridv1.GroupState) (s Submission, err error) {
-	if group == nil {
-		s.Build, err = g.packed(build)
-		return s, err
-	}
-	if build, err = build.Pack(); err != nil { // Every agent that can decrypt a job can unpack it.
-		return s, err
+	if build, err = build.Pack(); err != nil || group == nil {
+		return Submission{Build: build}, err
 	}
 	readers := confidential.Readers{Submitter: g.Identity().Caller().Key}
 	for _, m := range group.GetMachines() {

@@ -16,7 +16,7 @@ const maxListedShards = 64
 func (g *Client) LeasedUnits(ctx context.Context, job records.Job) (list []*gridv1.LentUnit) {
 	for n := uint32(0); n < min(job.Manifest.Shards(), maxListedShards) && len(list) < steward.MaxLentUnits; n++ {
 		most := steward.MaxLentUnits - len(list)
-		if reply, _, err := g.leasingSummary(ctx, jobs.ShardID{Job: job.ID, Shard: n}, &gridv1.SummaryRequest{LentUnits: uint32(most)}); err == nil {
+		if reply, err := g.leasingSummary(ctx, jobs.ShardID{Job: job.ID, Shard: n}, &gridv1.SummaryRequest{LentUnits: uint32(most)}); err == nil {
 			list = append(list, reply.GetLentUnits()[:min(len(reply.GetLentUnits()), most)]...)
 		}
 	}

@@ -70,11 +70,11 @@ func familyFilter(list ...records.Job) *gridv1.JobFilter {
 	return &gridv1.JobFilter{Families: slices.CompactFunc(families, bytes.Equal)}
 }
 
-// costlySourcesLast moves unreachable and older agents to the end. Older ones ignore a filter, and send all of the user's jobs.
-func costlySourcesLast(members []peer.Member) []peer.Member {
+// unreachableLast moves the agents that peers cannot reach to the end.
+func unreachableLast(members []peer.Member) []peer.Member {
 	var first, last []peer.Member
 	for _, m := range members {
-		if isAgent(m) && (m.Revision < peer.RevisionListing || !m.Reachable) {
+		if isAgent(m) && !m.Reachable {
 			last = append(last, m)
 		} else {
 			first = append(first, m)
@@ -85,7 +85,7 @@ func costlySourcesLast(members []peer.Member) []peer.Member {
 
 // loadJobs fetches the selected jobs from the first members of the pool that answer.
 func (g *Client) loadJobs(ctx context.Context, filter *gridv1.JobFilter) error {
-	return g.loadJobsFrom(ctx, costlySourcesLast(g.Members()), filter)
+	return g.loadJobsFrom(ctx, unreachableLast(g.Members()), filter)
 }
 
 func (g *Client) loadJobsFrom(ctx context.Context, members []peer.Member, filter *gridv1.JobFilter) error {

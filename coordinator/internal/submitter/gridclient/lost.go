@@ -14,8 +14,8 @@ import (
 )
 
 // Recheck asks all stewards of a shard to check packs, and returns those that the first steward found lost: it is the one that
-// leases their units. A failed call is not an error, since the caller already has one for these packs. That steward, which may
-// be of an older release, finds the loss in its hourly survey.
+// leases their units. A failed call is not an error, since the caller already has one for these packs. That steward then
+// finds the loss in its hourly survey.
 func (g *Client) Recheck(ctx context.Context, shard jobs.ShardID, packs []jobs.Digest) (lost []jobs.Digest) {
 	request := &gridv1.RecheckRequest{Shard: records.ShardToProto(shard)}
 	for _, d := range packs {

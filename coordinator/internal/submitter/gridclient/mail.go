@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -27,9 +26,6 @@ func (g *Client) ReportDelivery(ctx context.Context, runs []records.Job, stage g
 		subscribed = reply.GetSubscribed()
 		return err
 	})
-	if jobs.KindOf(err) == jobs.Unsupported { // An older coordinator sends no mails.
-		return false, nil
-	}
 	return subscribed, err
 }
 
@@ -39,9 +35,5 @@ func (g *Client) MailSubscription(ctx context.Context, off *bool) (reply *gridv1
 		reply, err = gridv1.NewMailClient(conn).Subscription(ctx, &gridv1.MailSubscriptionRequest{Off: off})
 		return err
 	})
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this grid's coordinator is an older version, which sends no mails"),
-			"ask the operator to upgrade it")
-	}
 	return reply, err
 }

@@ -41,7 +41,7 @@ func (g *Client) NewOutputReader(job records.Job, unit uint64) *OutputReader {
 }
 
 // Next returns the output since the last call. It returns nil if no agent shows any: the unit is waiting or has ended, or
-// its agent is unreachable or too old.
+// its agent is unreachable.
 func (r *OutputReader) Next(ctx context.Context) *gridv1.OutputReply {
 	var agents []peer.Member
 	switch {

@@ -5,25 +5,21 @@ import (
 
 	"google.golang.org/grpc"
 
-	"idlegrid/jobs"
 	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // PackagePlatforms returns the platforms, such as win-64, of the enrolled machines whose self-test has run a package, whether
-// they are on or off. An older coordinator knows none.
+// they are on or off.
 func (g *Client) PackagePlatforms(ctx context.Context) ([]string, error) {
 	reply, err := g.platforms(ctx, &gridv1.InventoryRequest{})
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return nil, nil
-	}
 	return reply.GetPackagesTested(), err
 }
 
-// NativeCores returns the cores that agents which run native jobs offer now, in use or not. If the coordinator is older or does
-// not answer, it counts the cores of all agents in Members.
+// NativeCores returns the cores that agents which run native jobs offer now, in use or not. If the coordinator does not
+// answer, it counts the cores of all agents in Members.
 func (g *Client) NativeCores(ctx context.Context) (cores int) {
-	if reply, err := g.platforms(ctx, &gridv1.InventoryRequest{}); err == nil && reply.NativeCores != nil {
+	if reply, err := g.platforms(ctx, &gridv1.InventoryRequest{}); err == nil {
 		return int(reply.GetNativeCores())
 	}
 	for _, m := range g.Members() {
@@ -36,10 +32,10 @@ func (g *Client) NativeCores(ctx context.Context) (cores int) {
 
 // CountPrograms returns, for each program, how many PCs have it for a job without packages. It counts the PCs that could run a
 // native job of the group, even if they are asleep; an empty group means the whole grid. All counts are zero if there is no such
-// PC. An older coordinator yields one unknown PC. The programs' names are not sent to the coordinator.
+// PC. The programs' names are not sent to the coordinator.
 func (g *Client) CountPrograms(ctx context.Context, group string, programs []string) (map[string]tools.Count, error) {
 	reply, err := g.platforms(ctx, &gridv1.InventoryRequest{CountPrograms: true, Group: group})
-	if err != nil && jobs.KindOf(err) != jobs.Unsupported {
+	if err != nil {
 		return nil, err
 	}
 	counts := map[string]tools.Count{}
@@ -50,9 +46,6 @@ func (g *Client) CountPrograms(ctx context.Context, group string, programs []str
 }
 
 func programCount(all *gridv1.ProgramCounts, program string) tools.Count {
-	if all == nil {
-		return tools.Count{Unknown: 1}
-	}
 	var found, missing int
 	for _, c := range all.GetReported() {
 		if c.GetName() == program {

@@ -14,10 +14,9 @@ func TestProgramCount(t *testing.T) {
 		program string
 		want    tools.Count
 	}{
-		"older coordinator": {nil, "gs", tools.Count{Unknown: 1}},
-		"no PCs":            {&gridv1.ProgramCounts{}, "gs", tools.Count{}},
-		"reported":          {mixed, "gs", tools.Count{Have: 1, Lack: 12, Unknown: 4}},
-		"not reported":      {mixed, "R", tools.Count{Lack: 10, Unknown: 7}},
+		"no PCs":       {&gridv1.ProgramCounts{}, "gs", tools.Count{}},
+		"reported":     {mixed, "gs", tools.Count{Have: 1, Lack: 12, Unknown: 4}},
+		"not reported": {mixed, "R", tools.Count{Lack: 10, Unknown: 7}},
 	} {
 		if got := programCount(c.reply, c.program); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

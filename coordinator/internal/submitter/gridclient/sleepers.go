@@ -55,7 +55,7 @@ func mayWake(ctx context.Context) bool { return ctx.Value(withoutWakingKey{}) ==
 func (g *Client) dataOffline() bool { return g.pool.Load().dataOffline }
 
 // requestWake asks the coordinator to wake the PCs that keep a job's data, and reports whether any is on its way. A coordinator
-// that is off or too old wakes none. If holders are given, they are preferred to all other PCs with files of the job.
+// that is off wakes none. If holders are given, they are preferred to all other PCs with files of the job.
 func (g *Client) requestWake(ctx context.Context, goal wakeGoal, holders []jobs.AgentID) bool {
 	if !mayWake(ctx) || g.sleepers.backoff.paused(goal, time.Now()) {
 		return false

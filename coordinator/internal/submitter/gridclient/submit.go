@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -131,15 +130,6 @@ func (g *Client) Submit(ctx context.Context, payload []byte, files map[jobs.Blob
 		}
 	}
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
-}
-
-// packed packs a job's small files, if agents are online and they and the coordinator are all new enough for that.
-func (g *Client) packed(build *manifest.Build) (*manifest.Build, error) {
-	members := g.Members()
-	if !HasStewards(members) || slices.ContainsFunc(members, func(m peer.Member) bool { return m.Revision < peer.RevisionRanges }) {
-		return build, nil
-	}
-	return build.Pack()
 }
 
 // LoadNewest fetches the manifest of the user's newest job with a name, for CreationTime.

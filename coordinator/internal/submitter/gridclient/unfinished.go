@@ -18,25 +18,17 @@ import (
 type Unfinished struct {
 	Units []*gridv1.UnfinishedUnit
 	Total uint64 // including those that are not listed
-	// Untimed is set if the steward is too old for the list. Units then has only some leased units, without run times and restarts.
-	Untimed bool
 }
 
 // UnfinishedUnits lists at most so many of a shard's open units, those with the longest run times first.
 func (g *Client) UnfinishedUnits(ctx context.Context, job records.Job, shard uint32, most int) (list Unfinished, _ error) {
 	id := jobs.ShardID{Job: job.ID, Shard: shard}
-	reply, from, err := g.leasingSummary(ctx, id, &gridv1.SummaryRequest{UnfinishedUnits: uint32(most), LentUnits: steward.MaxLentUnits})
+	reply, err := g.leasingSummary(ctx, id, &gridv1.SummaryRequest{UnfinishedUnits: uint32(most)})
 	if err != nil {
 		return list, fmt.Errorf("list the unfinished units of job %s: %w", job.ID.Short(), err)
 	}
 	list.Total, _, _ = steward.ShownCounts(reply)
-	if list.Untimed = from.Revision < peer.RevisionStop && list.Total > 0; list.Untimed {
-		for _, u := range reply.GetLentUnits() {
-			list.Units = append(list.Units, &gridv1.UnfinishedUnit{Unit: u.GetUnit(), State: gridv1.UnitState_UNIT_STATE_LEASED})
-		}
-	} else {
-		list.Units = reply.GetUnfinishedUnits()
-	}
+	list.Units = reply.GetUnfinishedUnits()
 	list.Units = list.Units[:min(uint64(len(list.Units)), uint64(most), list.Total)]
 	if slices.ContainsFunc(list.Units, func(u *gridv1.UnfinishedUnit) bool { return u.GetUnit() >= job.Manifest.Units }) {
 		return Unfinished{}, jobs.Errorf(jobs.Internal, "a steward lists a unit that job %s does not have", job.ID.Short())
@@ -45,10 +37,10 @@ func (g *Client) UnfinishedUnits(ctx context.Context, job records.Job, shard uin
 }
 
 // leasingSummary asks the first of a shard's stewards that answers, which is the one that grants the leases. It sets req.Shard.
-func (g *Client) leasingSummary(ctx context.Context, shard jobs.ShardID, req *gridv1.SummaryRequest) (reply *gridv1.SummaryReply, from peer.Member, err error) {
+func (g *Client) leasingSummary(ctx context.Context, shard jobs.ShardID, req *gridv1.SummaryRequest) (reply *gridv1.SummaryReply, err error) {
 	req.Shard = records.ShardToProto(shard)
 	err = jobs.Errorf(jobs.Unavailable, "no agent is online")
-	for _, from = range peer.Stewards(shard, g.Members()) {
+	for _, from := range peer.Stewards(shard, g.Members()) {
 		err = g.Call(ctx, from, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 			reply, err = gridv1.NewStewardClient(conn).Summary(ctx, req)
 			return err
@@ -57,5 +49,5 @@ func (g *Client) leasingSummary(ctx context.Context, shard jobs.ShardID, req *gr
 			break
 		}
 	}
-	return reply, from, err
+	return reply, err
 }

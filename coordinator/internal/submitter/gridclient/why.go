@@ -19,8 +19,7 @@ const (
 	maxExplainDelay = 5 * time.Minute
 )
 
-// Explanations asks the coordinator what keeps agents from running each of at most records.MaxJobIDs jobs. An older coordinator
-// counts no offline PCs.
+// Explanations asks the coordinator what keeps agents from running each of at most records.MaxJobIDs jobs.
 func (g *Client) Explanations(ctx context.Context, list []records.Job) (all []why.Explanation, err error) {
 	var reply *gridv1.WaitingReply
 	err = g.CallCoordinator(ctx, "why", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {

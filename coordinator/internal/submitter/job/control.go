@@ -73,8 +73,7 @@ func (j *Job) Release(ctx context.Context, packs []Pack) error {
 		}
 		for part := range slices.Chunk(digests, record.MaxFetchedPacks) {
 			fetched := record.Fetched{Job: run.ID, Packs: part}
-			// Older agents deny the record and keep the packs.
-			if _, err := j.client.Publish(ctx, run, record.TypeFetched, fetched.Encode()); err != nil && jobs.KindOf(err) != jobs.Denied {
+			if _, err := j.client.Publish(ctx, run, record.TypeFetched, fetched.Encode()); err != nil {
 				return err
 			}
 		}

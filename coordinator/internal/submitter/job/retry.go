@@ -10,7 +10,6 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -107,7 +106,7 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	}
 	template := rerunTemplate(runs, retrySuffix)
 	limits.apply(template, runs[len(runs)-1].Manifest)
-	if err := j.refitDefaultLimits(ctx, template); err != nil {
+	if err := j.client.FitDefaultLimits(ctx, template); err != nil { // The operator may have changed the maximums.
 		return nil, err
 	}
 	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(j.ID(), units) })
@@ -129,15 +128,6 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 		admitted = append(admitted, retry)
 	}
 	return admitted, nil
-}
-
-// refitDefaultLimits applies the grid's current maximums to a rerun, because the operator may have changed them.
-func (j *Job) refitDefaultLimits(ctx context.Context, rerun *manifest.Manifest) error {
-	warning, err := j.client.FitDefaultLimits(ctx, rerun)
-	if warning != "" {
-		j.options.Notify(notice.Warningf("%s", warning))
-	}
-	return err
 }
 
 // rerunTemplate returns the original manifest with the name, time and priority of the next retry or check. It expires with the original.

@@ -31,8 +31,8 @@ func (j *Job) CurrentUnits(ctx context.Context, numbers []uint64) (map[uint64]Un
 }
 
 // StopUnits asks the agents to end those of at most record.MaxStopUnits units that are open. Each is stopped in the run that has
-// it now, so a later retry runs it again.
-func (j *Job) StopUnits(ctx context.Context, units map[uint64]Unit) (all gridclient.StopObstacles, _ error) {
+// it now, so a later retry runs it again. It returns whether a stop has to wait for a PC of the job to come online.
+func (j *Job) StopUnits(ctx context.Context, units map[uint64]Unit) (anyWaits bool, _ error) {
 	byRun := map[jobs.JobID][]uint64{}
 	for _, u := range units {
 		if u.Status == ledger.Open {
@@ -44,12 +44,11 @@ func (j *Job) StopUnits(ctx context.Context, units map[uint64]Unit) (all gridcli
 			continue
 		}
 		slices.Sort(byRun[run.ID])
-		o, err := j.client.StopUnits(ctx, run, byRun[run.ID])
+		waits, err := j.client.StopUnits(ctx, run, byRun[run.ID])
 		if err != nil {
-			return all, err
+			return false, err
 		}
-		all.OlderAgents, all.NoReporter = all.OlderAgents || o.OlderAgents, all.NoReporter || o.NoReporter
-		all.OlderSteward = all.OlderSteward || o.OlderSteward
+		anyWaits = anyWaits || waits
 	}
-	return all, nil
+	return anyWaits, nil
 }

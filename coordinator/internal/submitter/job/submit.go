@@ -33,9 +33,6 @@ type SubmitOptions struct {
 	Upload func(id jobs.JobID, m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
 	Withdraw bool
-	// SkipJobList is for a client that has submitted before. It saves a request that an older coordinator answers with all of the
-	// user's jobs. The job may then count as older than one of the same name that another client has submitted in the last seconds.
-	SkipJobList bool
 }
 
 func (o *SubmitOptions) setDefaults() {
@@ -118,13 +115,11 @@ func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build
 	if err := d.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
 		return nil, err
 	}
-	for _, warning := range s.limits.Fit(d.Spec) {
+	if warning := s.limits.Fit(d.Spec); warning != "" {
 		s.options.Notify(notice.Warningf("%s", warning))
 	}
-	if !s.options.SkipJobList {
-		if err := s.client.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
-			return nil, err
-		}
+	if err := s.client.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
+		return nil, err
 	}
 	created := s.client.CreationTime(d.Spec.Job.Name)
 	d.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
@@ -154,7 +149,6 @@ func (s *submission) upload(ctx context.Context, changed *manifest.Build, review
 	for _, warning := range gridclient.GroupWarnings(s.group) {
 		o.Notify(notice.Warningf("%s", warning))
 	}
-	warnOfOlderAgents(final.Manifest, s.client.Members(), o.Notify)
 	if review != nil { // It is saved first, because the process may be killed at any moment of the upload.
 		if err := results.UserWritten().SaveReview(jobs.Digest(final.ID()), review); err != nil {
 			o.Notify(notice.Infof("%v", err))

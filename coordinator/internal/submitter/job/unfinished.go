@@ -3,7 +3,6 @@ package job
 import (
 	"context"
 	"slices"
-	"strconv"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -20,13 +19,9 @@ const parallelListings = 4
 
 // Unfinished lists a job's open units, those with the longest run times first.
 type Unfinished struct {
-	Units   []UnfinishedUnit
-	Total   uint64 // including those that are not listed
-	Untimed bool   // see gridclient.Unfinished
+	Units []UnfinishedUnit
+	Total uint64 // including those that are not listed
 }
-
-// UntimedText explains Unfinished.Untimed.
-const UntimedText = "an older gridagent schedules this job, and lists only some leased units, without run times"
 
 // Unlisted returns the number of open units that the list omits.
 func (u Unfinished) Unlisted() uint64 { return u.Total - uint64(len(u.Units)) }
@@ -36,9 +31,8 @@ type UnfinishedUnit struct {
 	Number uint64 `json:"unit"`
 	State  string `json:"state"` // waiting, leased, running or stopping
 	// Seconds is the length of the unit's longest run, rounded down to a minute. It is nil if no run is known.
-	Seconds *uint64 `json:"run_seconds,omitempty"`
-	// Restarts is nil if the steward is too old to list them.
-	Restarts *uint32 `json:"restarts,omitempty"`
+	Seconds  *uint64 `json:"run_seconds,omitempty"`
+	Restarts uint32  `json:"restarts"`
 
 	listed *gridv1.UnfinishedUnit // for sorting
 }
@@ -52,14 +46,6 @@ func (u UnfinishedUnit) RunTimeText() string {
 		return "<1m"
 	}
 	return timing.Duration(*u.Seconds)
-}
-
-// RestartsText returns Restarts for a table.
-func (u UnfinishedUnit) RestartsText() string {
-	if u.Restarts == nil {
-		return "-"
-	}
-	return strconv.FormatUint(uint64(*u.Restarts), 10)
 }
 
 // Unfinished asks the stewards of the selected runs for at most so many open units.
@@ -86,14 +72,11 @@ func (j *Job) Unfinished(ctx context.Context, most int) (all Unfinished, _ error
 }
 
 func (j *Job) mergeUnfinished(all *Unfinished, run records.Job, list gridclient.Unfinished, most int) {
-	all.Total, all.Untimed = all.Total+list.Total, all.Untimed || list.Untimed
+	all.Total += list.Total
 	for _, listed := range list.Units {
-		u := UnfinishedUnit{Number: j.NumberOf(run, listed.GetUnit()), State: stateOf(run, listed), listed: listed}
+		u := UnfinishedUnit{Number: j.NumberOf(run, listed.GetUnit()), State: stateOf(run, listed), Restarts: listed.GetRestarts(), listed: listed}
 		if listed.GetMinutes() > 0 || listed.GetState() == gridv1.UnitState_UNIT_STATE_RUNNING {
 			u.Seconds = new(60 * uint64(listed.GetMinutes()))
-		}
-		if !list.Untimed {
-			u.Restarts = new(listed.GetRestarts())
 		}
 		listed.Unit = u.Number
 		all.Units = append(all.Units, u)

@@ -81,7 +81,7 @@ func (v *verifier) checkTemplate(ctx context.Context) (*manifest.Manifest, error
 	for _, run := range family {
 		m.Memory, m.Timeout = max(m.Memory, run.Manifest.Memory), max(m.Timeout, run.Manifest.Timeout)
 	}
-	if err := v.job.refitDefaultLimits(ctx, m); err != nil {
+	if err := v.job.client.FitDefaultLimits(ctx, m); err != nil {
 		return nil, explainCheckRefusal(err)
 	}
 	return m, nil
@@ -165,9 +165,7 @@ func (v *verifier) collect(ctx context.Context, job records.Job, whyOpen string)
 func explainCheckRefusal(err error) error {
 	err = fmt.Errorf("submit the units that run again: %w", err)
 	switch jobs.KindOf(err) {
-	case jobs.Unsupported:
-		return jobs.WithHint(err, "ask the operator to upgrade the coordinator")
-	case jobs.Denied, jobs.Exhausted:
+	case jobs.Denied, jobs.Exhausted, jobs.Unsupported:
 		return err // It has the coordinator's hint.
 	default:
 		return jobs.WithHint(err, "verify again; the coordinator must be running")

@@ -90,7 +90,7 @@ func (w Written) RecordTable(path string, content jobs.Digest, r TableRecord) er
 	if _, current, ours := w.findTable(path); ours {
 		lines = append(lines, current)
 	}
-	lines = append(lines, fmt.Sprintf("%s %s %t", content, r.Job, r.Complete)) // Older releases use only the last line.
+	lines = append(lines, fmt.Sprintf("%s %s %t", content, r.Job, r.Complete)) // The last release uses only the last line.
 	absolute, err := filepath.Abs(path)
 	if err == nil {
 		err = w.write(entryName("table", absolute), slices.Values(lines))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
@@ -22,8 +21,7 @@ import (
 func Grid(client *gridclient.Client) Backend { return &gridBackend{client: client} }
 
 type gridBackend struct {
-	client       *gridclient.Client
-	hasSubmitted atomic.Bool
+	client *gridclient.Client
 }
 
 func (b *gridBackend) close() error { return b.client.Close() }
@@ -37,8 +35,8 @@ func (b *gridBackend) check(ctx context.Context, file *draft.Draft) error {
 	if _, err := b.client.GroupOf(ctx, &file.Spec.Job); err != nil {
 		return err
 	}
-	// The submission repeats the warning. Results of earlier jobs can be read without the coordinator.
-	if _, err := b.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil && jobs.KindOf(err) != jobs.Unavailable {
+	// Results of earlier jobs can be read without the coordinator.
+	if err := b.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil && jobs.KindOf(err) != jobs.Unavailable {
 		return err
 	}
 	return file.CoverPlatforms(ctx, b.client.PackagePlatforms)
@@ -50,13 +48,12 @@ func (b *gridBackend) submit(ctx context.Context, file *draft.Draft, notify func
 	}
 	file.Spec.Job.NoMail = true
 	submitted, err := job.Submit(ctx, b.client, file, job.SubmitOptions{
-		Notify: notify, Withdraw: true, SkipJobList: b.hasSubmitted.Load(),
+		Notify: notify, Withdraw: true,
 		Read: func(_ string, step func() error) error { return draft.Interruptibly(ctx, step) },
 	})
 	if err != nil {
 		return nil, err
 	}
-	b.hasSubmitted.Store(true)
 	return &gridJob{submitted.Job, gridclient.StateRunning}, nil
 }
 

@@ -177,12 +177,12 @@ func (h *handle) sendWaiting(message string, held bool) {
 }
 
 func (h *handle) sendTiming(n timing.Notice) {
-	if n.Kind == timing.Sleep { // Released Python packages answer an unknown kind with the advice to cancel the job.
+	if n.Kind == timing.Sleep { // SERVE.md has no such kind.
 		h.notify(notice.Warningf("%s", n.Text).WithHint(n.Hint))
 		return
 	}
 	e := h.noticeEvent(notice.Warningf("%s", n.Message(nil)).WithHint(n.Hint))
-	e.Message = e.Text // Released clients add the prefix and the hint themselves.
+	e.Message = e.Text // Clients add the prefix and the hint themselves.
 	h.server.out.send(timingEvent{e, n.Kind, n.Text, n.Units})
 }
 

@@ -64,7 +64,7 @@ type request struct {
 	Now          bool     `json:"now"`
 }
 
-// fileRequests returns the requests about the user's files, which older servers lack.
+// fileRequests returns the requests about the user's files. The last release's Python package sends only those that hello lists.
 func fileRequests() []string {
 	return []string{
 		requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush,

@@ -28,8 +28,8 @@ type Comparer struct {
 	Tolerance float64
 	// Dir is a temporary folder for such numbers. The caller deletes it.
 	Dir string
-	// InputAt returns the job's input file at a path, or zero. A result that equals its input is left out, because agents before
-	// peer.RevisionEffects do not return it. It is optional.
+	// InputAt returns the job's input file at a path, or zero. A result that equals its input is left out, because the stored
+	// results of releases before 0.0.1267 lack it. It is optional.
 	InputAt func(path string) (jobs.Blob, error)
 
 	mu    sync.Mutex

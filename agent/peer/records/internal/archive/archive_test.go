@@ -122,14 +122,14 @@ func TestOnlyLiveJobsWithATallyAreFound(t *testing.T) {
 	cancel, both := f.cancel(job), []jobs.JobID{job, unarchived}
 	found := func() []any {
 		return []any{
-			len(must(f.Jobs(both))), len(must(f.KeysToSend(both))), len(must(f.CommonIDs())), len(must(f.NewestPlaces(Submitters{}, 9))),
+			len(must(f.Jobs(both))), len(must(f.KeysToSend(both))), len(must(f.NewestPlaces(Submitters{}, 9))),
 			must(f.Locate([]jobs.Digest{cancel.ID(), jobs.Digest(unarchived)})), must(f.Has(cancel)), must(f.Contains(job)),
 		}
 	}
 	f.clock = began.Add(time.Hour + ledger.Skew)
-	f.expect("live", found(), []any{1, 4, 3, 3, []Place{{cancel, submitters[0]}}, true, true})
+	f.expect("live", found(), []any{1, 4, 3, []Place{{cancel, submitters[0]}}, true, true})
 	f.clock = f.clock.Add(time.Second)
-	f.expect("past its time", found(), []any{0, 0, 0, 0, []Place{}, false, true})
+	f.expect("past its time", found(), []any{0, 0, 0, []Place{}, false, true})
 }
 
 func TestSearches(t *testing.T) {

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"iter"
-	"math"
 	"slices"
 	"time"
 
@@ -130,24 +129,6 @@ func (a *Archive) ReportIDs(shard jobs.ShardID) ([]jobs.Digest, error) {
 		}
 		return ids
 	})
-}
-
-// CommonIDs returns the IDs of all manifests and statements, sorted.
-func (a *Archive) CommonIDs() ([]jobs.Digest, error) {
-	ids, err := read(a, func(t *tx) (ids []jobs.Digest) {
-		live := map[jobs.JobID]bool{}
-		for e := range t.newest(Submitters{}, math.MaxInt) {
-			live[e.job], ids = true, append(ids, jobs.Digest(e.job))
-		}
-		for k, place := range t.rows(stored.WithPrefix(t.index, []byte{byStatement})) {
-			if live[jobs.JobID(place[:32])] {
-				ids = append(ids, jobs.Digest(k[1:]))
-			}
-		}
-		return ids
-	})
-	slices.SortFunc(ids, jobs.Digest.Compare)
-	return ids, err
 }
 
 // manifest returns the manifest of an archived job, or nil. After a downgrade, an older release may have deleted it.

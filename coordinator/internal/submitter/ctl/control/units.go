@@ -16,7 +16,6 @@ import (
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -68,22 +67,22 @@ func cancelUnits(ctx context.Context, con *console.Console, j *job.Job, numbers 
 		return err
 	}
 	if len(c.matching(isOpen)) == 0 {
-		c.showOutcome(gridclient.StopObstacles{})
+		c.showOutcome(false)
 		return nil
 	}
 	if confirmed, err := c.confirm(ctx, yes); err != nil || !confirmed {
 		return err
 	}
-	obstacles, err := c.job.StopUnits(ctx, c.units)
+	waitsForPC, err := c.job.StopUnits(ctx, c.units)
 	if err != nil {
 		return err
 	}
-	if !obstacles.NoReporter {
+	if !waitsForPC {
 		if err := c.awaitEnd(ctx); err != nil {
 			return fmt.Errorf("the grid has the request, but its effect is unknown: %w", err)
 		}
 	}
-	c.showOutcome(obstacles)
+	c.showOutcome(waitsForPC)
 	return nil
 }
 
@@ -117,7 +116,7 @@ func (c *unitCancellation) awaitEnd(ctx context.Context) (err error) {
 	return err
 }
 
-func (c *unitCancellation) showOutcome(obstacles gridclient.StopObstacles) {
+func (c *unitCancellation) showOutcome(waitsForPC bool) {
 	if accepted := c.matching(func(u job.Unit) bool { return u.Status == ledger.Accepted }); len(accepted) > 0 {
 		c.con.Infof("%s had already succeeded", c.describe(accepted))
 	}
@@ -130,18 +129,10 @@ func (c *unitCancellation) showOutcome(obstacles gridclient.StopObstacles) {
 	if ran := c.matching(func(u job.Unit) bool { return u.Stopped && !u.Outcome.IsZero() }); len(ran) > 0 && c.job.CheckReadable() == nil {
 		c.con.Hint(fmt.Sprintf("gridctl logs %s %d shows the output so far", c.job.ID().Short(), ran[0]))
 	}
-	if obstacles.OlderSteward {
-		c.con.Notify(notice.Warningf("an older gridagent schedules this job and counts stops as failures, so it may slow down or hold the job").
-			WithHint("if the job is held, continue it with: gridctl release " + c.job.ID().Short()))
-	}
 	switch open := c.matching(isOpen); {
 	case len(open) == 0:
-	case obstacles.NoReporter:
+	case waitsForPC:
 		c.con.Infof("%s will be stopped when a PC of the job is online", c.describe(open))
-	case obstacles.OlderAgents:
-		c.con.Infof("%s will count as failed in about two minutes", c.describe(open))
-		c.con.Notify(notice.Warningf("some PCs have an older gridagent, which cannot return a stopped unit's output and may keep running it").
-			WithHint(fmt.Sprintf("save the output now with: gridctl logs %s %d", c.job.ID().Short(), open[0])))
 	default:
 		c.con.Infof("%s will be stopped in about two minutes", c.describe(open))
 	}

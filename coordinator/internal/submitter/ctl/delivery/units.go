@@ -223,7 +223,7 @@ func (d *delivery) hintAtUnobserved() {
 func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
 	marked := jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}
 	unmarked := jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}
-	// Local runs and older agents do not mark quiet exits, so the first failed unit's standard error stands for all.
+	// Local runs and the stored reports of early releases do not mark quiet exits, so the first failed unit's standard error stands for all.
 	firstIsQuiet := !d.Options.NoFolder && len(d.FailureTail) == 0
 	quiet, others := 0, 0
 	for row := range d.Rows.All() {

@@ -47,10 +47,13 @@ type machineView struct {
 	goneView
 
 	id           jobs.AgentID
+	byOperator   bool // an operator has drained it
 	faulty       bool
 	wakeState    string
 	sandboxState string
 }
+
+func (m machineView) isTooOld() bool { return slices.Contains(m.Problems, why.TooOld) }
 
 // faultView is a job whose units failed on a machine and succeeded elsewhere, or whose verification found wrong results from it.
 type faultView struct {
@@ -75,11 +78,7 @@ func callAsOperator(ctx context.Context, g *gridclient.Client, command string, c
 	if g.Identity().Caller().Role != peer.Operator {
 		return errOperatorsOnly(command)
 	}
-	err := g.CallCoordinator(ctx, command, call)
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "%s needs a newer coordinator", command), "upgrade gridcoordinator")
-	}
-	return err
+	return g.CallCoordinator(ctx, command, call)
 }
 
 // fetchInventory asks the coordinator for all machines, including those that have left, on behalf of a command.
@@ -97,7 +96,7 @@ func fetchInventory(ctx context.Context, g *gridclient.Client, command string) (
 		entry, details := m.GetEntry(), m.GetEntry().GetDetails()
 		v := machineView{
 			ID: hex.EncodeToString(m.GetId()), Host: details.GetHost(), Class: peer.Class(m.GetClass()).String(), OS: details.GetPlatform(),
-			Version: details.GetVersion(), Sandbox: details.GetSandbox(), State: "off", Drained: entry.GetDrained(),
+			Version: details.GetVersion(), Sandbox: details.GetSandbox(), State: "off", Drained: why.IsDrained(m), byOperator: entry.GetDrained(),
 			Owner: m.GetOwner(), Address: entry.GetAddress(), Clones: m.GetClones(), faulty: why.IsFaulty(m),
 			Wake: details.GetWake(), UnansweredWakes: entry.GetUnansweredWakes(), WakeProblem: why.WakeProblem(m), wakeState: why.WakeState(m),
 			WakeLimits: details.GetWakeLimits(), StoreOnly: details.GetStoreOnly(), Problems: why.Problems(m), sandboxState: why.SandboxState(m),
@@ -132,7 +131,6 @@ func listEnrolled(ctx context.Context, con *console.Console, g *gridclient.Clien
 	enrolled := slices.DeleteFunc(slices.Clone(machines), func(m machineView) bool { return m.State == "left" })
 	con.Infof("%s enrolled", program.Count(len(enrolled), "machine"))
 	d := console.Data{Value: machines, Narrow: 8, Rows: [][]string{{"ID", "HOST", "CLASS", "OS", "VERSION", "SANDBOX", "WAKE", "STATE", "OWNER", "ADDRESS", "PROBLEMS"}}}
-	unknown := 0
 	for _, m := range machines {
 		state := m.State
 		if m.Gone != "" {
@@ -161,9 +159,6 @@ func listEnrolled(ctx context.Context, con *console.Console, g *gridclient.Clien
 		if m.WakeProblem != "" {
 			con.Infof("%s", m.WakeProblem)
 		}
-		if m.Version == "" {
-			unknown++
-		}
 		row := []string{m.id.Short(), m.Host, m.Class, m.OS, m.Version, m.sandboxState, m.wakeState, state, m.Owner, m.Address, problemCodes(m.Problems)}
 		for i := range row {
 			row[i] = cmp.Or(row[i], "-")
@@ -172,9 +167,6 @@ func listEnrolled(ctx context.Context, con *console.Console, g *gridclient.Clien
 	}
 	for _, note := range problemNotes(machines) {
 		con.Infof("%s", note)
-	}
-	if unknown > 0 {
-		con.Infof("no details from %s: older versions of gridagent do not report them", program.Count(unknown, "machine"))
 	}
 	return con.Show(d)
 }

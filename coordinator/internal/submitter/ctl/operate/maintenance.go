@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/why"
-	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -55,22 +53,22 @@ func setDrained(ctx context.Context, con *console.Console, g *gridclient.Client,
 	}
 	for _, m := range machines {
 		var reply *gridv1.DrainReply
-		failure := g.CallCoordinator(ctx, verb, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		err := g.CallCoordinator(ctx, verb, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 			reply, err = gridv1.NewInventoryClient(conn).Drain(ctx, &gridv1.DrainRequest{Id: m.id[:], Drained: drained})
 			return err
 		})
-		err = errors.Join(err, failure)
 		switch {
-		case jobs.KindOf(failure) == jobs.Unsupported: // an old agent does not hold up the others
-		case failure != nil:
+		case err != nil:
 			return err
+		case !drained && m.isTooOld():
+			con.Infof("%s stays drained until its gridagent is upgraded", m.label())
 		case reply.GetApplied():
 			con.Infof("%s is %sed", m.label(), verb)
 		default:
 			con.Infof("%s is off or unreachable; it will be %sed when it next contacts the coordinator", m.label(), verb)
 		}
 	}
-	return err
+	return nil
 }
 
 // NewClearFaultsCommand returns gridctl clear-faults.
@@ -151,7 +149,7 @@ func replaceMachine(ctx context.Context, con *console.Console, g *gridclient.Cli
 		con.Infof("%s is in group %s", successor.label(), group)
 	}
 	con.Infof("%s is revoked; its results still count", old.label())
-	if old.Drained && !successor.Drained {
+	if old.byOperator && !successor.byOperator {
 		con.Infof("%s was drained, but its successor is not; to drain that too: gridctl drain %s", old.label(), successor.id.Short())
 	}
 	stranded, err := shortJobIDs(reply.GetStrandedJobs())

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/why"
 )
 
 // NewNodesCommand returns gridctl nodes.
@@ -20,7 +22,8 @@ func NewNodesCommand(con *console.Console, login *logins.Login) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "nodes",
 		Short: "List the machines of the grid",
-		Long: "nodes lists the machines that are in the pool now, and how many cores each offers.\n\n" +
+		Long: "nodes lists the machines that are in the pool now, and how many cores each offers. For an operator, it also\n" +
+			"names those that are drained because their gridagent is too old.\n\n" +
 			"With --all, an operator gets every enrolled machine, including those that are off, with its host name, operating\n" +
 			"system, software version and sandbox, and whether the grid may wake it. A machine is marked faulty if units failed\n" +
 			"on it and succeeded elsewhere, or if a verification found wrong results from it. That list needs the coordinator.\n" +
@@ -34,7 +37,7 @@ func NewNodesCommand(con *console.Console, login *logins.Login) *cobra.Command {
 			if *all {
 				return listEnrolled(cmd.Context(), con, g)
 			}
-			return listNodes(con, g)
+			return listNodes(cmd.Context(), con, g)
 		})
 	}
 	cmdline.OutputFlag(cmd, &con.Format)
@@ -52,10 +55,29 @@ type nodeView struct {
 	Address string `json:"address"`
 }
 
-func listNodes(con *console.Console, g *gridclient.Client) error {
+func listNodes(ctx context.Context, con *console.Console, g *gridclient.Client) error {
 	d, agents, cores := nodesData(g.Members())
 	con.Infof("%s, %s offered, as %s sees them", program.Count(agents, "agent"), program.Count(cores, "core"), g.MembersSource())
+	mayBeTooOld := func(m peer.Member) bool { return m.Draining || m.Revision < peer.OldestRevision }
+	if g.Identity().Caller().Role == peer.Operator && slices.ContainsFunc(g.Members(), mayBeTooOld) {
+		noteTooOld(ctx, con, g)
+	}
 	return con.Show(d)
+}
+
+// noteTooOld tells an operator which machines are drained because their agents are too old. Only the coordinator knows their versions.
+func noteTooOld(ctx context.Context, con *console.Console, g *gridclient.Client) {
+	machines, err := fetchInventory(ctx, g, "checking the agents' versions")
+	if err != nil {
+		con.Infof("%s", err.Error()) // The list itself does not need the coordinator.
+	}
+	machines = slices.DeleteFunc(machines, func(m machineView) bool { return !m.isTooOld() })
+	for i := range machines {
+		machines[i].Problems = []why.Problem{why.TooOld}
+	}
+	for _, note := range problemNotes(machines) {
+		con.Infof("%s", note)
+	}
 }
 
 func nodesData(members []peer.Member) (d console.Data, agents, cores int) {

@@ -192,11 +192,7 @@ func (v *savingsView) assumed() console.Section {
 		rows = append(rows, []string{key, value, from})
 	}
 	add("watts_per_core", exact(s.WattsPerCore)+" W")
-	if s.WattsPerAwakePC != nil {
-		add("watts_per_awake_pc", exact(*s.WattsPerAwakePC)+" W")
-	} else {
-		rows = append(rows, []string{"watts_per_awake_pc", "-", "not counted: upgrade the coordinator"})
-	}
+	add("watts_per_awake_pc", exact(s.WattsPerAwakePC)+" W")
 	add("price_per_kwh", exact(s.PricePerKWh)+" "+s.Currency)
 	add("co2_grams_per_kwh", exact(s.CO2PerKWh)+" g")
 	add("prices", strconv.Itoa(len(s.Prices)))

@@ -166,11 +166,6 @@ Energy of all of it
 
 	r.Rows = nil // PCs woke, and found no work.
 	expect(console.FormatTable, "  (no job)   1.00      0.25    0.40\n  total      1.00 ")
-
-	r = reply()
-	r.Costs.WattsPerAwakePc = nil // a coordinator of an earlier release
-	expect(console.FormatTable, "not counted: upgrade the coordinator", "  total      10.07 ")
-	expect(console.FormatJSON, `"watts_per_awake_pc": null`)
 }
 
 // TestSavingsOfNothing: an operator sees what was offered, all see what would be reckoned with, and numbers are numbers.

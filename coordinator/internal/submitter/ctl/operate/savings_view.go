@@ -21,7 +21,7 @@ type savingsView struct {
 	Submitters []savingsOf  `json:"submitters"` // by name
 	Total      savingsOf    `json:"total"`
 	Offered    *offeredView `json:"offered,omitempty"` // for operators
-	// Idle is for operators. It is absent if the coordinator is of an earlier release.
+	// Idle is for operators.
 	Idle *idleView `json:"idle,omitempty"`
 	// NoJob is for operators, if PCs were kept awake for no job. Total includes it.
 	NoJob    *savingsOf   `json:"no_job,omitempty"`
@@ -61,14 +61,13 @@ type idleView struct {
 }
 
 type settingsView struct {
-	WattsPerCore float64     `json:"watts_per_core"`
-	PricePerKWh  float64     `json:"price_per_kwh"`
-	CO2PerKWh    float64     `json:"co2_grams_per_kwh"`
-	Currency     string      `json:"currency"`
-	Prices       []priceView `json:"prices"`
-	Shipped      []string    `json:"shipped"` // keys that are as in a new grid: nobody has set them
-	// WattsPerAwakePC is null if the coordinator is of an earlier release, which does not count awake time.
-	WattsPerAwakePC *float64 `json:"watts_per_awake_pc"`
+	WattsPerCore    float64     `json:"watts_per_core"`
+	PricePerKWh     float64     `json:"price_per_kwh"`
+	CO2PerKWh       float64     `json:"co2_grams_per_kwh"`
+	Currency        string      `json:"currency"`
+	Prices          []priceView `json:"prices"`
+	Shipped         []string    `json:"shipped"` // keys that are as in a new grid: nobody has set them
+	WattsPerAwakePC float64     `json:"watts_per_awake_pc"`
 }
 
 type priceView struct {
@@ -138,7 +137,7 @@ func newSavingsOf(name string, spent ledger.Spend, s costs.Settings) savingsOf {
 func newSettingsView(s costs.Settings, p *gridv1.CostSettings) settingsView {
 	v := settingsView{
 		WattsPerCore: s.WattsPerCore, PricePerKWh: s.PricePerKWh, CO2PerKWh: s.CO2PerKWh, Currency: s.Currency, Prices: []priceView{},
-		Shipped: append([]string{}, p.GetShipped()...), WattsPerAwakePC: p.WattsPerAwakePc,
+		Shipped: append([]string{}, p.GetShipped()...), WattsPerAwakePC: p.GetWattsPerAwakePc(),
 	}
 	for _, price := range s.Prices {
 		v.Prices = append(v.Prices, priceView(price))

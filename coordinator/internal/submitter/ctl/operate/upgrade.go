@@ -146,11 +146,6 @@ func startRollout(ctx context.Context, con *console.Console, g *gridclient.Clien
 	}
 }
 
-// versionWithoutPreflight is the only release whose updater installs without checking the machine.
-const versionWithoutPreflight = "0.0.1507"
-
-const noPreflightWarning = "the updater of version " + versionWithoutPreflight + " ignores package holds, free space and the signature's expiry"
-
 // rolloutWarnings returns the likely mistakes in a rollout that has just started. signers are the IDs of the signing keys.
 func rolloutWarnings(status *gridv1.UpgradeStatus, signers []string) (warnings []string) {
 	// The version of a development build has no order.
@@ -164,19 +159,11 @@ func rolloutWarnings(status *gridv1.UpgradeStatus, signers []string) (warnings [
 		warnings = append(warnings, fmt.Sprintf("no machine has pinned a key that signed this release (%s), so none will install it; "+
 			"gridctl upgrade status -o wide lists the pinned keys", strings.Join(signers, ", ")))
 	}
-	newer, unchecked := 0, 0
+	newer := 0
 	for _, m := range status.GetMachines() {
-		switch order, err := release.Compare(m.GetVersion(), status.GetVersion()); {
-		case err != nil || len(m.GetKeys()) == 0:
-		case order > 0:
+		if order, err := release.Compare(m.GetVersion(), status.GetVersion()); err == nil && len(m.GetKeys()) > 0 && order > 0 {
 			newer++
-		case order < 0 && m.GetVersion() == versionWithoutPreflight:
-			unchecked++
 		}
-	}
-	if unchecked > 0 {
-		warnings = append(warnings, fmt.Sprintf("on %s, %s; to exempt a machine, run gridctl upgrade pause, check that the machine is "+
-			"not installing, and run gridagent join --upgrade-key none on it", program.Count(unchecked, "machine"), noPreflightWarning))
 	}
 	if newer > 0 {
 		warnings = append(warnings, fmt.Sprintf("release %s is older than the version on %s, which will refuse it", status.GetVersion(), program.Count(newer, "machine")))

@@ -143,9 +143,6 @@ func explainRelease(con *console.Console, r release.Release, signers, pins relea
 			}
 		}
 	}
-	if slices.ContainsFunc(r.Packages, func(p release.Package) bool { return p.Version == versionWithoutPreflight }) {
-		con.Warn(noPreflightWarning + "; before you start, run gridagent join --upgrade-key none on the machines that must keep that version")
-	}
 	if len(withoutUpgrade) > 0 {
 		con.Warn("there is no package of version " + r.Version + " for " + strings.Join(withoutUpgrade, ", ") + ": those machines will refuse the release")
 	}

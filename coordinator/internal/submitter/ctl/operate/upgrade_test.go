@@ -103,12 +103,3 @@ func TestRolloutWarnsOfAnOlderRelease(t *testing.T) {
 		t.Error(got)
 	}
 }
-
-func TestRolloutWarnsOfUpdatersThatIgnoreHolds(t *testing.T) {
-	status := &gridv1.UpgradeStatus{Version: "0.0.3000", Machines: []*gridv1.UpgradeMachine{
-		{Version: "0.0.1507", Keys: []string{"A"}}, {Version: "0.0.1507"}, {Version: "0.0.2900", Keys: []string{"A"}},
-	}}
-	if got := strings.Join(rolloutWarnings(status, []string{"A"}), "\n"); !strings.HasPrefix(got, "on 1 machine, the updater of version 0.0.1507 ignores package holds") {
-		t.Error(got)
-	}
-}

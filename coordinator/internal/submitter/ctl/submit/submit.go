@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
@@ -122,9 +120,6 @@ func (s *submission) submitDraft(ctx context.Context, g *gridclient.Client, d *d
 			if advice := d.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				s.con.Infof("%s: %s", spec.Program, advice)
 			}
-			if s.results.Collect != "" {
-				noteUnreportedEffects(s.con, m, g.Members())
-			}
 			if s.results.Wait { // The record comes first, because the process may be killed at any moment of the upload.
 				s.claim = resume.Record(s.con, s.login, s.invocation, id, m, &s.results, spec.Dir)
 			}
@@ -204,23 +199,13 @@ func readingProgress(ctx context.Context, con *console.Console, spec *manifest.S
 	}
 }
 
-// noteUnreportedEffects warns if agents may run a job whose files are collected, and report only the files' contents.
-func noteUnreportedEffects(con *console.Console, m *manifest.Manifest, members []peer.Member) {
-	older := slices.DeleteFunc(slices.Clone(members), func(member peer.Member) bool {
-		return member.Role != peer.Agent || member.Revision >= peer.RevisionEffects || member.Revision == 0 // The last run no commands.
-	})
-	if len(older) > 0 && m.IsNative() {
-		con.Warnf("%s may run this job without reporting deleted files, empty folders and executable bits", program.Count(len(older), "older agent"))
-	}
-}
-
 // noteNoAgent reports that a new job waits for an agent, and counts the PCs that are asleep or off.
 func noteNoAgent(ctx context.Context, con *console.Console, j *job.Job) {
 	con.Infof("no agent is online yet: the coordinator delivers the job when one joins, is undrained or leaves a metered network")
-	switch all, err := j.Client().Explanations(ctx, j.Runs()); {
-	case err == nil:
-		jobview.NoteOffline(con, all[0].Offline)
-	case jobs.KindOf(err) != jobs.Unsupported: // The job is submitted, so the command must not fail.
+	all, err := j.Client().Explanations(ctx, j.Runs())
+	if err != nil { // The job is submitted, so the command must not fail.
 		con.Infof("cannot ask the coordinator whether PCs are asleep: %s", err.Error())
+		return
 	}
+	jobview.NoteOffline(con, all[0].Offline)
 }

@@ -6,10 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 // These mistakes are reported before the login is read, so there is none.
@@ -31,18 +29,5 @@ func TestCommandLinesThatSubmitNothing(t *testing.T) {
 		if err := root.Execute(); jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", line, err)
 		}
-	}
-}
-
-func TestOnlyOlderAgentsThatRunCommandsAreCounted(t *testing.T) {
-	var stderr strings.Builder
-	noteUnreportedEffects(&console.Console{Stderr: &stderr}, &manifest.Manifest{Runtime: manifest.RuntimeNative}, []peer.Member{
-		{Role: peer.Agent},
-		{Role: peer.Agent, Revision: peer.RevisionEffects - 1},
-		{Role: peer.Agent, Revision: peer.RevisionEffects},
-		{Role: peer.Coordinator, Revision: peer.RevisionEffects - 1},
-	})
-	if !strings.HasPrefix(stderr.String(), "warning: 1 older agent may run this job") {
-		t.Errorf("got %q", &stderr)
 	}
 }

@@ -70,8 +70,6 @@ func noteUnlisted(con *console.Console, j *job.Job, unfinished job.Unfinished, m
 	case unfinished.Total == 0:
 		con.Infof("job %s has no unfinished units", j.Selected().ID.Short())
 		return
-	case unfinished.Untimed:
-		con.Infof("%s", job.UntimedText)
 	case unfinished.Unlisted() > 0 && most == screenUnits:
 		con.Infof("and %d more: add -o wide for a longer list", unfinished.Unlisted())
 	case unfinished.Unlisted() > 0:
@@ -91,7 +89,7 @@ func unitsData(id jobs.JobID, unfinished job.Unfinished, parameters results.Para
 			byName[name] = values[i]
 		}
 		view.Units, d.Names = append(view.Units, unfinishedView{u, byName}), append(d.Names, number)
-		d.Rows = append(d.Rows, []string{number, u.State, u.RunTimeText(), u.RestartsText(), cmp.Or(results.DescribeParameters(parameters, u.Number), "-")})
+		d.Rows = append(d.Rows, []string{number, u.State, u.RunTimeText(), fmt.Sprint(u.Restarts), cmp.Or(results.DescribeParameters(parameters, u.Number), "-")})
 	}
 	d.Value = view
 	return d
