@@ -50,7 +50,7 @@ func (c *Coordinator) jobsForMail() (list []mailer.Job, _ error) {
 		}
 		list = append(list, mailer.Job{
 			Runs: f.runIDs(j), Name: m.Name, Address: address, Created: m.Created, Expires: m.Expires, Stage: mailStageOf(row),
-			Units: row.Units, Accepted: row.Accepted, Failed: row.Failed + row.Conflict, Open: row.Open, Uncounted: row.State == web.Unknown,
+			Units: row.Units, Accepted: row.Accepted, Failed: row.Failed, Open: row.Open, Uncounted: row.State == web.Unknown,
 			Stranded: row.Stranded, Subset: row.Subset,
 		})
 	}

@@ -170,7 +170,7 @@ func (c *Coordinator) describeRun(j records.Job) (web.Job, error) {
 	m := j.Manifest
 	out := web.Job{
 		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: state,
-		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Conflict: n.Conflict, Lent: n.Lent, Agents: n.Agents,
+		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Lent: n.Lent, Agents: n.Agents,
 		CPU: n.CPU, Rate: n.Rate, TimeLeft: n.Left, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit, Subset: m.IsSubset(),
 		Stranded: n.Open > 0 && why.IsStranded(m, c.node.Revocations()),
 	}
@@ -234,9 +234,9 @@ func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Jo
 	if err != nil {
 		return err
 	}
-	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed + d.Whole.Conflict}
+	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed}
 	for _, s := range shards {
-		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
+		counts.ByShard = append(counts.ByShard, s.GetFailed())
 	}
 	if d.Whole.Open > 0 {
 		if d.Unfinished, err = c.results.Unfinished(ctx, j.ID); err != nil {

@@ -60,11 +60,11 @@ func withRetries(original web.Job, retries []web.Job) web.Job {
 		out.TimeLeft = 0
 	}
 	s := job.Merge(runs)
-	out.State, out.Open, out.Accepted, out.Failed, out.Conflict = s.State, s.Open, s.Accepted, s.Failed, s.Conflict
+	out.State, out.Open, out.Accepted, out.Failed = s.State, s.Open, s.Accepted, s.Failed
 	out.Lent, out.Agents, out.CPU, out.FailureLimit = s.Lent, s.Agents, time.Duration(s.CPU*float64(time.Second)), s.FailureLimit
 	out.Stranded = s.Stranded
 	if out.State == web.Sealed { // Only a complete job is sealed, so its retries have fixed the original's failures.
-		out.Failed, out.Conflict = 0, 0
+		out.Failed = 0
 	}
 	return out
 }
@@ -72,7 +72,7 @@ func withRetries(original web.Job, retries []web.Job) web.Job {
 // statusOf converts the counts of one run. The web UI and gridclient have the same names for states.
 func statusOf(j web.Job) gridclient.Status {
 	return gridclient.Status{
-		State: j.State, Units: j.Units, Open: j.Open, Accepted: j.Accepted, Failed: j.Failed, Conflict: j.Conflict,
+		State: j.State, Units: j.Units, Open: j.Open, Accepted: j.Accepted, Failed: j.Failed,
 		Lent: j.Lent, Agents: j.Agents, CPU: j.CPU.Seconds(), FailureLimit: j.FailureLimit, Stranded: j.Stranded,
 	}
 }

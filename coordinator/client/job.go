@@ -37,7 +37,7 @@ func (p *Progress) add(status ledger.Status) {
 	switch status {
 	case ledger.Accepted:
 		p.Accepted++
-	case ledger.Failed, ledger.Conflict:
+	case ledger.Failed:
 		p.Failed++
 	default: // still open, or ended with its job
 	}

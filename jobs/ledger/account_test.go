@@ -214,7 +214,7 @@ func TestAccountCountsSharedTimeOnce(t *testing.T) {
 		{"an agent that went on from itself, and was killed then", []run{{"a", 10, 0, "b8 b6"}, {"b", 7, 6, ""}}, 10, 0, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := ledger.New(terms(1, 0))
+			l := ledger.New(terms(0))
 			for i, run := range c.runs {
 				r := reportOf(run.by, firstUnit, 0, "x")
 				r.Counter = uint64(i)
@@ -229,7 +229,7 @@ func TestAccountCountsSharedTimeOnce(t *testing.T) {
 					r.LostRuns = []record.LostRun{{Unit: firstUnit, CPU: u.Times.CPU, Lineage: u.Lineage, Kept: time.Duration(max(0, run.kept)) * time.Second}}
 					r.Bundles, r.Pack = nil, jobs.Blob{}
 				}
-				if err := by("", r).tell(l); err != nil {
+				if err := reported(r).tell(l); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -249,7 +249,7 @@ func TestAccountCountsSharedTimeOnce(t *testing.T) {
 func TestTimesOfAUnitThatWentOn(t *testing.T) {
 	r := reportOf("a", firstUnit, 0, "x")
 	r.Bundles[0].Units[0].Lineage = record.Lineage{{From: agent("b"), Before: 5 * time.Second}}
-	l := told(t, terms(1, 0), []said{by("", r)})
+	l := told(t, terms(0), []said{reported(r)})
 	want := jobs.Times{CPU: 6 * time.Second, Wall: 2 * time.Second}
 	if got := l.Unit(firstUnit, created).From.Times; got != want {
 		t.Errorf("times %v, expected %v", got, want)
@@ -263,7 +263,7 @@ func TestTimesOfAUnitThatWentOn(t *testing.T) {
 // all of them for each.
 func TestP11ForgedLineage(t *testing.T) {
 	testenv.Slow(t)
-	l := ledger.New(terms(1, 0))
+	l := ledger.New(terms(0))
 	const runs = 2000
 	for i := range runs {
 		r := reportOf(fmt.Sprint("liar ", i), firstUnit, 0, "x")
@@ -271,7 +271,7 @@ func TestP11ForgedLineage(t *testing.T) {
 		for n := range record.MaxLineage {
 			u.Lineage = u.Lineage.After(agent("liar"), time.Duration(n+1)*time.Second)
 		}
-		if err := by("", r).tell(l); err != nil {
+		if err := reported(r).tell(l); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -282,7 +282,7 @@ func TestP11ForgedLineage(t *testing.T) {
 
 // TestSaid: what an author said beside results, and how many failures it reported.
 func TestSaid(t *testing.T) {
-	l := ledger.New(terms(1, 0))
+	l := ledger.New(terms(0))
 	left := func(by string, n uint64) *record.Report {
 		r := reportOf(by, firstUnit, 0, "x")
 		r.Counter, r.Bundles, r.Pack, r.Overhead = n, nil, jobs.Blob{}, time.Second
@@ -291,7 +291,7 @@ func TestSaid(t *testing.T) {
 	mixed := reportOf("a", firstUnit, 0, "x")
 	mixed.LostRuns = []record.LostRun{{Unit: firstUnit}, {Unit: firstUnit + 1}}
 	for _, r := range []*record.Report{left("a", 1), left("a", 2), left("b", 1), mixed, reportOf("a", firstUnit+2, 0, "")} {
-		if err := by("", r).tell(l); err != nil {
+		if err := reported(r).tell(l); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -304,10 +304,10 @@ func TestSaid(t *testing.T) {
 
 // TestLostRunsAreOfTheShard: a report about a run of another shard's unit changes nothing.
 func TestLostRunsAreOfTheShard(t *testing.T) {
-	l := ledger.New(terms(1, 0))
+	l := ledger.New(terms(0))
 	r := reportOf("a", firstUnit, 0, "x")
 	r.LostRuns = []record.LostRun{{Unit: firstUnit + nUnits, CPU: time.Second}}
-	if err := by("", r).tell(l); jobs.KindOf(err) != jobs.Invalid {
+	if err := reported(r).tell(l); jobs.KindOf(err) != jobs.Invalid {
 		t.Error(err)
 	}
 	if got := spent(l); got != [ledger.Uses]float64{} || l.Unit(firstUnit, before).Status != ledger.Open {
@@ -318,18 +318,18 @@ func TestLostRunsAreOfTheShard(t *testing.T) {
 // TestAccountOfALiar: an agent can neither make a ledger grow by hours that there are not, nor does what it said count
 // once it is revoked.
 func TestAccountOfALiar(t *testing.T) {
-	l := ledger.New(terms(1, 0))
+	l := ledger.New(terms(0))
 	for hour := range uint32(10000) {
 		r := reportOf("liar", firstUnit, 0, "x")
 		r.Hour, r.Bundles, r.Lost, r.Overhead = hour*100, nil, record.MaxSpend, time.Second
-		if err := by("", r).tell(l); err != nil {
+		if err := reported(r).tell(l); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := len(l.Account()); n > 6 {
 		t.Errorf("%d hours of a job that lives for three", n)
 	}
-	if err := by("", reportOf("honest", firstUnit, 0, "x")).tell(l); err != nil {
+	if err := reported(reportOf("honest", firstUnit, 0, "x")).tell(l); err != nil {
 		t.Fatal(err)
 	}
 	l.Revoke(agent("liar"))

@@ -42,7 +42,7 @@ func BenchmarkAddReportOf256Bundles(b *testing.B) {
 		}
 		id, r := reportOfBundles(i%perLedger*256, 256, 1)
 		b.StartTimer()
-		if fresh, err := l.AddReport(id, r, ""); err != nil || !fresh {
+		if fresh, err := l.AddReport(id, r); err != nil || !fresh {
 			b.Fatal(fresh, err)
 		}
 	}
@@ -65,7 +65,7 @@ func BenchmarkMemoryOfAMillionUnits(b *testing.B) {
 				l := ledger.New(ledger.Terms{Job: theJob, Units: c.bundles * c.size, Bundle: uint32(c.size), Expires: expires})
 				for first := uint64(0); first < c.bundles; first += c.report {
 					id, r := reportOfBundles(first, c.report, c.size)
-					if _, err := l.AddReport(id, r, ""); err != nil {
+					if _, err := l.AddReport(id, r); err != nil {
 						b.Fatal(err)
 					}
 				}

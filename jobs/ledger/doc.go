@@ -7,8 +7,7 @@
 // The set only grows, with two exceptions. Forget removes a report whose author has exceeded its quota. SetUnavailable lets a
 // steward discount results whose packs are lost.
 //
-// The quorum is the number of owners (--owner labels) that must report the same outcome. The ledger supports a quorum above 1, but
-// job.yaml has no key for it, and agents do not run such jobs.
+// One successful report is enough to accept a unit. Manifest.Supported refuses a job that asks for a higher quorum.
 //
 // # Status of a unit
 //
@@ -16,33 +15,25 @@
 //
 //	dead      the job is past its expiry, cancelled, or its submitter is revoked
 //	sealed    the submitter has the results
-//	accepted  a ruling names an outcome that some report has, or enough owners reported one outcome
-//	conflict  two outcomes have enough, and the difference cannot be the platform's
-//	failed    failures in at least retries + 1 attempts, by at least quorum owners; or in four times as many attempts by
-//	          fewer, if nobody succeeded; or one timeout, if the job states none
+//	accepted  some report has a success
+//	failed    failures in at least retries + 1 attempts; or one timeout, if the job states none
 //	open      none of these
 //
 //	           failures, retries + 1         a success
 //	   open ------------------------> failed ----------+
 //	    |                                              v
 //	    +------------------------------------------> accepted ---> sealed
-//	    |                                              ^
-//	    +--------------> conflict ---------------------+ ruling
 //
 // With honest agents and deterministic units, a status only follows the arrows. A unit of an unsealed job reopens if its result is
-// revoked, forgotten or unavailable. A unit that failed for fewer owners than the quorum also reopens with its first success.
+// revoked, forgotten or unavailable.
 //
 // # Differing outcomes
 //
-// With quorum 1, the success with the lowest (attempt, agent, report ID) is accepted. Another outcome marks the unit as differing,
-// but is not a conflict. An agent that reports two outcomes still counts. Ignoring it would not stop a liar, who needs only one
-// report, and a pool of one agent might never finish after an upgrade of its runtime.
+// The success with the lowest (attempt, agent, report ID) is accepted. Another outcome marks the unit as differing. An agent that
+// reports two outcomes still counts. Ignoring it would not stop a liar, who needs only one report, and a pool of one agent might
+// never finish after an upgrade of its runtime.
 //
-// With a higher quorum, an agent that reports two outcomes of a unit counts for neither. Owners are counted across runtimes and
-// platforms, so that one Linux and one Windows machine can agree. Two outcomes with a quorum conflict only if the same runtime and
-// platform produced both. Otherwise the outcome of the lowest (runtime, platform) is accepted, and the unit is marked as differing.
-//
-// A ruling overrides these rules, and of several rulings only the highest (sequence, ID) applies. An agent that is not revoked must
+// A ruling overrides this choice, and of several rulings only the highest (sequence, ID) applies. An agent that is not revoked must
 // have reported the chosen outcome, because there would otherwise be nothing to download.
 //
 // At most 64 entries of one agent count for one unit, or more if the job has many retries. This bounds the cost of a flood. The

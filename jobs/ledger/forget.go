@@ -43,10 +43,6 @@ func (l *Ledger) removeReport(gone *report) {
 		p.reports = slices.DeleteFunc(p.reports, func(r *report) bool { return r == gone })
 	}
 	l.removeFromHistory(gone)
-	if l.uses[gone.platform]--; l.uses[gone.platform] == 0 {
-		delete(l.uses, gone.platform)
-		delete(l.platforms, *gone.platform)
-	}
 }
 
 // unitsOf returns the units that a report speaks of, each with which of the shard's bundles holds it.

@@ -69,12 +69,12 @@ func TestHistory(t *testing.T) {
 			var all []said
 			for i, r := range c.reports {
 				r.Counter = uint64(i)
-				all = append(all, by("", r))
+				all = append(all, reported(r))
 			}
 			if c.example != none {
 				c.want.Example = reportID(c.reports[c.example])
 			}
-			l := told(t, terms(1, 1), all)
+			l := told(t, terms(1), all)
 			l.Seal()
 			l.Unload(func(jobs.Digest) *record.Report {
 				t.Error("the ledger was loaded")
@@ -90,9 +90,9 @@ func TestHistory(t *testing.T) {
 func TestFailedRuns(t *testing.T) {
 	again := reportOf("a", u0, 0, "")
 	again.Counter++
-	l := told(t, terms(1, 1), []said{
-		by("", reportOf("a", u0, 0, "")), by("", again), by("", reportOf("a", u0+1, 0, "")), by("", reportOf("b", u0+1, 0, "")),
-		by("", reportOf("c", u0+2, 0, "")), by("", reportOf("b", u0+2, 0, "x")),
+	l := told(t, terms(1), []said{
+		reported(reportOf("a", u0, 0, "")), reported(again), reported(reportOf("a", u0+1, 0, "")), reported(reportOf("b", u0+1, 0, "")),
+		reported(reportOf("c", u0+2, 0, "")), reported(reportOf("b", u0+2, 0, "x")),
 	})
 	if got, want := l.FailedRuns(u0/bundleSize), map[jobs.AgentID]int{agent("a"): 2, agent("b"): 1}; !maps.Equal(got, want) {
 		t.Errorf("got %v, expected %v", got, want)
@@ -104,9 +104,9 @@ func TestLongestSuccess(t *testing.T) {
 	var all []said
 	for i, r := range reports {
 		r.Counter, r.Bundles[0].Units[0].Times.Wall = uint64(i), time.Duration(4-i)*time.Hour
-		all = append(all, by("", r))
+		all = append(all, reported(r))
 	}
-	l := told(t, terms(1, 1), all)
+	l := told(t, terms(1), all)
 	expect := func(when string, want time.Duration) {
 		t.Helper()
 		if got := l.LongestSuccess(); got != want {

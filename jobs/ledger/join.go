@@ -65,9 +65,6 @@ func (l *Ledger) Join(other *Ledger) {
 		l.rule(unit, r)
 	}
 	for id, a := range other.authors {
-		if a.owner != "" {
-			l.author(id, a.owner)
-		}
 		if a.revoked {
 			l.Revoke(id)
 		}
@@ -120,6 +117,6 @@ func (l *Ledger) joinReports(other *Ledger) {
 // takeOver adds a report of another ledger.
 func (l *Ledger) takeOver(r *report) *report {
 	own := *r
-	own.author, own.hour = l.authors[r.author.id], l.hour(r.hour.Hour)
+	own.author, own.hour = l.author(r.author.id), l.hour(r.hour.Hour)
 	return l.addReport(own)
 }

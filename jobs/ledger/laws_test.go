@@ -51,7 +51,7 @@ func TestP2TheSameAgainChangesNothing(t *testing.T) {
 		want := viewOf(l)
 		for _, s := range all {
 			if s.report != nil {
-				if fresh, err := l.AddReport(reportID(s.report), s.report, s.owner); fresh || err != nil {
+				if fresh, err := l.AddReport(reportID(s.report), s.report); fresh || err != nil {
 					t.Fatalf("a known report is new: %v, %v", fresh, err)
 				}
 			}
@@ -112,7 +112,6 @@ var rank = map[ledger.Status]int{ledger.Open: 0, ledger.Failed: 1, ledger.Accept
 func drawHonest(t *rapid.T) []said {
 	all := rapid.SliceOfN(rapid.Custom(drawReport), 0, 40).Draw(t, "reports")
 	for i := range all {
-		all[i].owner = all[i].report.Author.String()[:1] // an agent stays with its owner
 		for _, b := range all[i].report.Bundles {
 			for j := range b.Units {
 				if !b.Units[j].Failure.Failed() {
@@ -136,9 +135,6 @@ func TestP3HonestUnitsOnlyGoForward(t *testing.T) {
 			for unit := uint64(firstUnit); unit < firstUnit+nUnits; unit++ {
 				u := l.Unit(unit, before)
 				is, ok := rank[u.Status]
-				if terms.Quorum > 1 && u.Status == ledger.Open {
-					was[unit] = 0 // too few owners gave it up, and one succeeded
-				}
 				if !ok || is < was[unit] || u.Differs {
 					t.Fatalf("unit %d: %v after rank %d, differs %v", unit, u.Status, was[unit], u.Differs)
 				}
@@ -157,7 +153,7 @@ func TestP3EveryUnitIsFinished(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		terms := drawTerms(t)
 		l := ledger.New(terms)
-		limit := nUnits * int(max(terms.Quorum, 1)+max(terms.Quorum, terms.Retries+1)) // successes, and failures
+		limit := nUnits * int(1+terms.MostAttempts()) // one success, and the failures
 		leases := 0
 		for b, ok := l.NextOpen(0, before); ok; b, ok = l.NextOpen(0, before) {
 			if leases++; leases > limit {
@@ -174,7 +170,7 @@ func TestP3EveryUnitIsFinished(t *testing.T) {
 }
 
 // lease runs the open units of a bundle on a machine that had no lease before.
-func lease(t *rapid.T, l *ledger.Ledger, bundle uint64, n int) (jobs.Digest, *record.Report, string) {
+func lease(t *rapid.T, l *ledger.Ledger, bundle uint64, n int) (jobs.Digest, *record.Report) {
 	r := reportOf(fmt.Sprint("lessee ", n), bundle*bundleSize, l.Attempt(bundle), "x")
 	r.Bundles[0].Units = nil
 	for _, unit := range l.OpenUnits(bundle, before) {
@@ -184,11 +180,11 @@ func lease(t *rapid.T, l *ledger.Ledger, bundle uint64, n int) (jobs.Digest, *re
 		}
 		r.Bundles[0].Units = append(r.Bundles[0].Units, u)
 	}
-	return reportID(r), r, ""
+	return reportID(r), r
 }
 
 func TestExpiryHasTwoEdges(t *testing.T) {
-	terms := terms(1, 0)
+	terms := terms(0)
 	l := ledger.New(terms)
 	for _, c := range []struct {
 		at        time.Duration
@@ -224,9 +220,6 @@ func TestForgottenWasNeverSaid(t *testing.T) {
 			defer func() { seen[id] = true }()
 			return seen[id]
 		})
-		for i := range all {
-			all[i].owner = "" // an agent stays with its owner
-		}
 		l := told(t, terms, all)
 		var stay []said
 		for _, s := range rapid.Permutation(all).Draw(t, "order") {

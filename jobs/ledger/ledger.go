@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"time"
+	"unique"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -14,8 +15,6 @@ type Ledger struct {
 	terms       Terms
 	reports     map[jobs.Digest]*report
 	authors     map[jobs.AgentID]*author
-	platforms   map[platform]*platform
-	uses        map[*platform]int // how many reports each has
 	rulings     map[uint64]ruling
 	pages       []page
 	pageBundles uint64   // bundles per page
@@ -57,7 +56,7 @@ type entry struct {
 type report struct {
 	id       jobs.Digest
 	author   *author
-	platform *platform
+	platform unique.Handle[platform]
 	pack     jobs.Blob
 	hour     *HourSpend // when it was signed
 	lost     uint64     // microseconds
@@ -72,11 +71,10 @@ type report struct {
 
 type author struct {
 	id      jobs.AgentID
-	owner   string
 	revoked bool
 }
 
-// platform is what must be equal for outcomes to be comparable to the last bit.
+// platform is the runtime and system on which a report's units ran. Most reports have the same one.
 type platform struct {
 	runtime, system string
 }
@@ -90,7 +88,7 @@ type ruling struct {
 // tally counts units by what records say of them. It changes with each unit that changes, so that nobody has
 // to walk over all units to show a job's progress.
 type tally struct {
-	units     [Conflict + 1]uint64
+	units     [Failed + 1]uint64
 	differs   uint64
 	quiet     uint64
 	stopped   uint64
@@ -100,13 +98,11 @@ type tally struct {
 
 // New returns the ledger of a shard of which nothing is known yet: all its units are open.
 func New(terms Terms) *Ledger {
-	terms.Bundle, terms.Quorum = max(terms.Bundle, 1), max(terms.Quorum, 1)
+	terms.Bundle = max(terms.Bundle, 1)
 	l := &Ledger{
 		terms:     terms,
 		reports:   map[jobs.Digest]*report{},
 		authors:   map[jobs.AgentID]*author{},
-		platforms: map[platform]*platform{},
-		uses:      map[*platform]int{},
 		rulings:   map[uint64]ruling{},
 		hours:     map[uint32]*HourSpend{},
 		lost:      map[uint64][]lostRun{},
@@ -125,10 +121,9 @@ const wordBits = 64
 // Terms returns what the ledger was made with.
 func (l *Ledger) Terms() Terms { return l.terms }
 
-// AddReport adds a report that record.DecodeReport gave, its ID, and the owner named in its author's
-// certificate; a machine without one is its own owner. It returns true if the report is new. A report of
-// another shard, or about units that do not exist, is an error of kind jobs.Invalid and changes nothing.
-func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool, error) {
+// AddReport adds a report from record.DecodeReport, and returns true if it is new. A report of another shard, or about units that
+// do not exist, is an error of kind jobs.Invalid and changes nothing.
+func (l *Ledger) AddReport(id jobs.Digest, r *record.Report) (bool, error) {
 	entries, err := l.entriesOf(r)
 	if err != nil {
 		return false, err
@@ -137,12 +132,12 @@ func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool
 	if err != nil {
 		return false, err
 	}
-	by := l.author(r.Author, owner)
+	by := l.author(r.Author)
 	if l.reports[id] != nil {
 		return false, nil
 	}
 	added := l.addReport(report{
-		id: id, author: by, platform: &platform{r.Runtime, r.Platform}, pack: r.Pack, hour: l.hour(r.Hour),
+		id: id, author: by, platform: unique.Make(platform{r.Runtime, r.Platform}), pack: r.Pack, hour: l.hour(r.Hour),
 		lost: micros(r.Lost), overhead: micros(r.Overhead), awake: micros(r.Awake),
 		said: saidIn(r), results: resultsOf(entries, r.Hour, r.Counter), longestSuccess: longestSuccessIn(r),
 	})
@@ -210,34 +205,16 @@ func (l *Ledger) lostOf(r *record.Report) (map[uint64][]lostRun, error) {
 	return runs, nil
 }
 
-// author returns the one author with an ID. An author whose certificates name two owners counts for the lower
-// name: for one owner, and for the same one whatever came first. A machine that was given to another owner in
-// the middle of a job may so reopen units with a quorum.
-func (l *Ledger) author(id jobs.AgentID, owner string) *author {
-	if owner == "" {
-		owner = id.String()
+// author returns the author with an ID, and creates it if necessary.
+func (l *Ledger) author(id jobs.AgentID) *author {
+	if l.authors[id] == nil {
+		l.authors[id] = &author{id: id}
 	}
-	a := l.authors[id]
-	switch {
-	case a == nil:
-		a = &author{id: id, owner: owner}
-		l.authors[id] = a
-	case a.owner == "": // known by a revocation only
-		a.owner = owner
-	case owner < a.owner:
-		a.owner = owner
-		l.recount()
-	}
-	return a
+	return l.authors[id]
 }
 
-// addReport takes over a new report. There is one platform of a kind.
+// addReport takes over a new report.
 func (l *Ledger) addReport(r report) *report {
-	if known := l.platforms[*r.platform]; known != nil {
-		r.platform = known
-	}
-	l.platforms[*r.platform] = r.platform
-	l.uses[r.platform]++
 	r.unavailable = l.unavailable[r.id]
 	r.results.verdicts = verdicts{}
 	l.reports[r.id] = &r

@@ -14,31 +14,20 @@ import (
 
 // claim is one line of a report, as the naive reading of the rules sees it.
 type claim struct {
-	attempt  uint32
-	author   jobs.AgentID
-	id       jobs.Digest
-	owner    string
-	platform string
-	u        record.UnitReport
+	attempt uint32
+	author  jobs.AgentID
+	id      jobs.Digest
+	u       record.UnitReport
 }
 
 // naive is the rules of the package comment, written down once more without any thought of speed.
 type naive struct {
-	terms  ledger.Terms
-	all    []said
-	owners map[jobs.AgentID]string
+	terms ledger.Terms
+	all   []said
 }
 
 func newNaive(terms ledger.Terms, all []said) *naive {
-	n := &naive{terms: terms, all: all, owners: map[jobs.AgentID]string{}}
-	for _, s := range all {
-		if s.report != nil {
-			if old, ok := n.owners[s.report.Author]; !ok || s.owner < old {
-				n.owners[s.report.Author] = s.owner
-			}
-		}
-	}
-	return n
+	return &naive{terms: terms, all: all}
 }
 
 func (n *naive) revoked(id jobs.KeyID) bool {
@@ -63,7 +52,7 @@ func (n *naive) claims(unit uint64) []claim {
 		for _, b := range r.Bundles {
 			for _, u := range b.Units {
 				if u.Unit == unit && !n.revoked(r.Author) {
-					claims = append(claims, claim{b.Attempt, r.Author, id, n.owners[r.Author], r.Runtime + "|" + r.Platform, u})
+					claims = append(claims, claim{b.Attempt, r.Author, id, u})
 				}
 			}
 		}
@@ -97,26 +86,6 @@ func (n *naive) ruling(unit uint64) (best jobs.Digest, ok bool) {
 	return best, ok
 }
 
-// enough returns the outcomes that enough owners reported, each with the platforms they came from.
-func (n *naive) enough(successes []claim) map[jobs.Digest][]string {
-	enough := map[jobs.Digest][]string{}
-	for _, c := range successes {
-		owners, platforms := map[string]bool{}, []string{}
-		for _, d := range successes {
-			two := slices.ContainsFunc(successes, func(e claim) bool { return e.author == d.author && e.u.Outcome != d.u.Outcome })
-			if d.u.Outcome == c.u.Outcome && !two {
-				owners[d.owner] = true
-				platforms = append(platforms, d.platform)
-			}
-		}
-		if len(owners) >= int(n.terms.Quorum) {
-			slices.Sort(platforms)
-			enough[c.u.Outcome] = platforms
-		}
-	}
-	return enough
-}
-
 func (n *naive) status(unit uint64, now time.Time) (s ledger.Status, accepted jobs.Digest) {
 	s, accepted = n.ofRecords(unit)
 	is := func(f func(said) bool) bool { return slices.ContainsFunc(n.all, f) }
@@ -131,10 +100,10 @@ func (n *naive) status(unit uint64, now time.Time) (s ledger.Status, accepted jo
 
 func (n *naive) ofRecords(unit uint64) (ledger.Status, jobs.Digest) {
 	var successes []claim
-	failed, by := map[uint32]bool{}, map[string]bool{}
+	failed := map[uint32]bool{}
 	for _, c := range n.claims(unit) {
 		if c.u.Failure.Failed() {
-			failed[c.attempt], by[c.owner] = true, true
+			failed[c.attempt] = true
 		} else {
 			successes = append(successes, c)
 		}
@@ -142,35 +111,13 @@ func (n *naive) ofRecords(unit uint64) (ledger.Status, jobs.Digest) {
 	if r, ok := n.ruling(unit); ok && slices.ContainsFunc(successes, func(c claim) bool { return c.u.Outcome == r }) {
 		return ledger.Accepted, r
 	}
-	if n.terms.Quorum <= 1 && len(successes) > 0 {
+	if len(successes) > 0 {
 		return ledger.Accepted, successes[0].u.Outcome
 	}
-	if n.terms.Quorum > 1 {
-		if s, accepted := pick(n.enough(successes)); s != ledger.Open {
-			return s, accepted
-		}
-	}
-	enough := int(n.terms.Retries) + 1
-	if len(failed) >= enough && len(by) >= int(n.terms.Quorum) || len(successes) == 0 && len(failed) >= 4*enough {
+	if len(failed) > int(n.terms.Retries) {
 		return ledger.Failed, jobs.Digest{}
 	}
 	return ledger.Open, jobs.Digest{}
-}
-
-func pick(enough map[jobs.Digest][]string) (ledger.Status, jobs.Digest) {
-	status, accepted, lowest := ledger.Open, jobs.Digest{}, ""
-	for d, platforms := range enough {
-		for e, others := range enough {
-			shared := slices.ContainsFunc(platforms, func(p string) bool { return slices.Contains(others, p) })
-			if d != e && shared {
-				return ledger.Conflict, jobs.Digest{}
-			}
-		}
-		if status == ledger.Open || platforms[0] < lowest {
-			status, accepted, lowest = ledger.Accepted, d, platforms[0]
-		}
-	}
-	return status, accepted
 }
 
 func TestStatusIsWhatTheRulesSay(t *testing.T) {
@@ -209,7 +156,7 @@ func (n *naive) counts(l *ledger.Ledger, now time.Time) ledger.Counts {
 	var c ledger.Counts
 	into := map[ledger.Status]*uint64{
 		ledger.Open: &c.Open, ledger.Accepted: &c.Accepted, ledger.Failed: &c.Failed,
-		ledger.Conflict: &c.Conflict, ledger.Sealed: &c.Sealed, ledger.Dead: &c.Dead,
+		ledger.Sealed: &c.Sealed, ledger.Dead: &c.Dead,
 	}
 	for unit := uint64(firstUnit); unit < firstUnit+nUnits; unit++ {
 		status, _ := n.status(unit, now)

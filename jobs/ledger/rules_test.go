@@ -37,9 +37,9 @@ func TestFailuresAndRetries(t *testing.T) {
 		{"a success after", 0, []*record.Report{fail("a", 0), reportOf("b", u0, 0, "x")}, ledger.Accepted, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := ledger.New(terms(1, c.retries))
+			l := ledger.New(terms(c.retries))
 			for _, r := range c.reports {
-				if err := by("", r).tell(l); err != nil {
+				if err := reported(r).tell(l); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -47,37 +47,6 @@ func TestFailuresAndRetries(t *testing.T) {
 			if got := l.Attempt(u0 / bundleSize); got != c.next {
 				t.Errorf("next attempt %d, expected %d", got, c.next)
 			}
-		})
-	}
-}
-
-// TestQuorumOfFailures: who asks for the word of two owners gets it of a failure, too.
-func TestQuorumOfFailures(t *testing.T) {
-	fail := func(owner, by string, attempts ...uint32) (all []said) {
-		for _, n := range attempts {
-			all = append(all, said{report: reportOf(by, u0, n, ""), owner: owner})
-		}
-		return all
-	}
-	success := by("1", reportOf("a", u0, 0, "x"))
-	liar := agent("liar")
-	many := []uint32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}
-	for _, c := range []struct {
-		name   string
-		said   []said
-		status ledger.Status
-	}{
-		{"one liar beside a success", append(fail("2", "liar", 0, 1, 2), success), ledger.Open},
-		{"one liar beside a success, without end", append(fail("2", "liar", many...), success), ledger.Open},
-		{"one liar", fail("2", "liar", 0, 1, 2), ledger.Open},
-		{"two agents of one owner", append(fail("2", "b", 0, 1), fail("2", "c", 2)...), ledger.Open},
-		{"two owners", append(fail("2", "b", 0, 1), fail("3", "c", 2)...), ledger.Failed},
-		{"two owners in too few attempts", append(fail("2", "b", 0, 1), fail("3", "c", 1)...), ledger.Open},
-		{"two owners, one revoked", append(fail("2", "b", 0, 1, 2), append(fail("3", "liar", 2), said{revoke: &liar})...), ledger.Open},
-		{"no second owner ever comes", fail("2", "b", many...), ledger.Failed},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			wantStatus(t, told(t, terms(2, 2), c.said), u0, c.status)
 		})
 	}
 }
@@ -91,21 +60,21 @@ func TestP11ManyReportsOfOneUnit(t *testing.T) {
 		r.Counter = uint64(i)
 		r.LostRuns = []record.LostRun{{Unit: u0, Attempt: i % 100, CPU: time.Second}}
 		r.Bundles[0].Units[0].Lineage = record.Lineage{}.After(agent("flood"), time.Second)
-		all = append(all, by("", r))
+		all = append(all, reported(r))
 	}
-	all = append(all, by("", reportOf("honest", u0, 200, "x")), by("", reportOf("another", u0, 300, "x")))
-	l := told(t, terms(2, 0), all)
+	all = append(all, reported(reportOf("honest", u0, 200, "x")), reported(reportOf("another", u0, 300, "x")))
+	l := told(t, terms(0), all)
 	wantStatus(t, l, u0, ledger.Accepted)
 	if n := len(l.Tries(u0)); n != 64+2 {
 		t.Errorf("%d reports count, expected 64 of the one and 2 of the others", n)
 	}
 	want := viewOf(l)
 	slices.Reverse(all)
-	if got := viewOf(told(t, terms(2, 0), all)); !reflect.DeepEqual(got, want) {
+	if got := viewOf(told(t, terms(0), all)); !reflect.DeepEqual(got, want) {
 		t.Errorf("in reverse order:\n%+v\n%+v", got, want)
 	}
-	l = told(t, terms(2, 0), all[:200])
-	l.Join(told(t, terms(2, 0), all[100:]))
+	l = told(t, terms(0), all[:200])
+	l.Join(told(t, terms(0), all[100:]))
 	if got := viewOf(l); !reflect.DeepEqual(got, want) {
 		t.Errorf("joined:\n%+v\n%+v", got, want)
 	}
@@ -129,7 +98,7 @@ func TestP11ManyReportsOfALargeBundle(t *testing.T) {
 		id, r := reportOfBundles(0, 1, units)
 		id[0], r.Bundles[0].Attempt = byte(n), n
 		timed("add", func() {
-			if _, err := l.AddReport(id, r, ""); err != nil {
+			if _, err := l.AddReport(id, r); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -144,7 +113,7 @@ func TestP11ManyReportsOfALargeBundle(t *testing.T) {
 }
 
 func TestFailedUnitShowsItsLastFailure(t *testing.T) {
-	l := told(t, terms(1, 1), []said{by("", reportOf("b", u0, 1, "")), by("", reportOf("a", u0, 0, ""))})
+	l := told(t, terms(1), []said{reported(reportOf("b", u0, 1, "")), reported(reportOf("a", u0, 0, ""))})
 	u := wantStatus(t, l, u0, ledger.Failed)
 	if u.Failure.Kind != jobs.FailureTrap || u.From.Author != agent("b") || u.From.Attempt != 1 || u.Attempts != 2 {
 		t.Errorf("%+v", u)
@@ -155,9 +124,9 @@ func TestFailedUnitShowsItsLastFailure(t *testing.T) {
 }
 
 func TestFailedByNamesAgentsOfOpenUnitsOnce(t *testing.T) {
-	l := told(t, terms(1, 5), []said{
-		by("", reportOf("a", u0, 0, "")), by("", reportOf("b", u0, 0, "")), by("", reportOf("a", u0+1, 1, "")),
-		by("", reportOf("c", u0+2, 0, "")), by("", reportOf("d", u0+2, 1, "x")),
+	l := told(t, terms(5), []said{
+		reported(reportOf("a", u0, 0, "")), reported(reportOf("b", u0, 0, "")), reported(reportOf("a", u0+1, 1, "")),
+		reported(reportOf("c", u0+2, 0, "")), reported(reportOf("d", u0+2, 1, "x")),
 	})
 	want := []jobs.AgentID{agent("a"), agent("b")}
 	slices.SortFunc(want, jobs.AgentID.Compare)
@@ -169,7 +138,7 @@ func TestFailedByNamesAgentsOfOpenUnitsOnce(t *testing.T) {
 	}
 }
 
-func TestQuorumOfOneTakesTheLowestAndShowsTheRest(t *testing.T) {
+func TestLowestSuccessIsAcceptedAndOthersDiffer(t *testing.T) {
 	first, second := "p", "q"
 	if agent(first).Compare(agent(second)) > 0 {
 		first, second = second, first
@@ -188,9 +157,9 @@ func TestQuorumOfOneTakesTheLowestAndShowsTheRest(t *testing.T) {
 		{"other platforms", []*record.Report{on("b", reportOf(second, u0, 0, "x")), on("a", reportOf(first, u0, 1, "y"))}, "x", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := ledger.New(terms(0, 0))
+			l := ledger.New(terms(0))
 			for _, r := range c.reports {
-				if err := by("", r).tell(l); err != nil {
+				if err := reported(r).tell(l); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -205,66 +174,6 @@ func TestQuorumOfOneTakesTheLowestAndShowsTheRest(t *testing.T) {
 	}
 }
 
-func TestQuorumOfTwo(t *testing.T) {
-	r := func(by, what string) *record.Report { return reportOf(by, u0, 0, what) }
-	two := func(by string) []said {
-		again := reportOf(by, u0, 1, "y")
-		return []said{{report: r(by, "x"), owner: by}, {report: again, owner: by}}
-	}
-	for _, c := range []struct {
-		name    string
-		said    []said
-		status  ledger.Status
-		want    string
-		differs bool
-	}{
-		{"one owner", []said{by("1", r("a", "x"))}, ledger.Open, "", false},
-		{"one owner with two agents", []said{by("1", r("a", "x")), by("1", r("b", "x"))}, ledger.Open, "", false},
-		{"one agent twice", []said{by("1", r("a", "x")), by("1", reportOf("a", u0, 1, "x"))}, ledger.Open, "", false},
-		{"one agent with two owners", []said{by("1", r("a", "x")), by("2", reportOf("a", u0, 1, "x"))}, ledger.Open, "", false},
-		{"two owners", []said{by("1", r("a", "x")), by("2", r("b", "x"))}, ledger.Accepted, "x", false},
-		{"machines without owners", []said{by("", r("a", "x")), by("", r("b", "x"))}, ledger.Accepted, "x", false},
-		{"two owners disagree", []said{by("1", r("a", "x")), by("2", r("b", "y"))}, ledger.Open, "", false},
-		{"a third settles it", []said{by("1", r("a", "x")), by("2", r("b", "y")), by("3", r("c", "y"))}, ledger.Accepted, "y", true},
-		{
-			"two and two",
-			[]said{by("1", r("a", "x")), by("2", r("b", "x")), by("3", r("c", "y")), by("4", r("d", "y"))},
-			ledger.Conflict, "", false,
-		},
-		{
-			"the same from two platforms",
-			[]said{by("1", on("p", r("a", "x"))), by("2", on("q", r("b", "x")))},
-			ledger.Accepted, "x", false,
-		},
-		{
-			"platforms that differ",
-			[]said{
-				by("1", on("q", r("a", "x"))), by("2", on("q", r("b", "x"))),
-				by("3", on("p", r("c", "y"))), by("4", on("p", r("d", "y"))),
-			},
-			ledger.Accepted, "y", true,
-		},
-		{
-			"a platform with both",
-			[]said{
-				by("1", on("q", r("a", "x"))), by("2", on("p", r("b", "x"))),
-				by("3", on("p", r("c", "y"))), by("4", on("o", r("d", "y"))),
-			},
-			ledger.Conflict, "", false,
-		},
-		{"an agent with two outcomes", append(two("a"), by("2", r("b", "x"))), ledger.Open, "", false},
-		{"an agent with two outcomes beside two others", append(two("a"), by("2", r("b", "y")), by("3", r("c", "y"))), ledger.Accepted, "y", true},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			l := told(t, terms(2, 0), c.said)
-			u := wantStatus(t, l, u0, c.status)
-			if u.Differs != c.differs || (c.want != "" && u.Outcome != outcome(c.want)) {
-				t.Errorf("%+v", u)
-			}
-		})
-	}
-}
-
 func rule(sequence uint64, what string) said {
 	return said{ruling: &record.Ruling{
 		Job: theJob, Sequence: sequence, Units: []record.RuledUnit{{Unit: u0, Outcome: outcome(what)}},
@@ -272,30 +181,28 @@ func rule(sequence uint64, what string) said {
 }
 
 func TestRulingsSettle(t *testing.T) {
-	x, y := by("1", reportOf("a", u0, 0, "x")), by("2", reportOf("b", u0, 1, "y"))
-	failed := by("3", reportOf("c", u0, 2, ""))
+	x, y := reported(reportOf("a", u0, 0, "x")), reported(reportOf("b", u0, 1, "y"))
+	failed := reported(reportOf("c", u0, 2, ""))
 	a := agent("a")
 	for _, c := range []struct {
 		name   string
-		quorum uint32
 		said   []said
 		status ledger.Status
 		want   string
 		ruled  bool
 	}{
-		{"over the lowest", 1, []said{x, y, rule(0, "y")}, ledger.Accepted, "y", true},
-		{"of the lowest", 1, []said{x, y, rule(0, "x")}, ledger.Accepted, "x", true},
-		{"the higher sequence", 1, []said{x, y, rule(2, "y"), rule(1, "x")}, ledger.Accepted, "y", true},
-		{"an outcome that nobody has", 1, []said{x, y, rule(1, "z")}, ledger.Accepted, "x", false},
-		{"a higher one that nobody has", 1, []said{x, y, rule(1, "y"), rule(2, "z")}, ledger.Accepted, "x", false},
-		{"before any report", 1, []said{rule(1, "x")}, ledger.Open, "", false},
-		{"below the quorum", 2, []said{x, rule(1, "x")}, ledger.Accepted, "x", true},
-		{"over failures", 3, []said{x, failed, rule(1, "x")}, ledger.Accepted, "x", true},
-		{"what a failed unit wrote", 1, []said{failed, rule(1, "")}, ledger.Failed, "", false},
-		{"of a revoked agent", 1, []said{x, y, rule(1, "x"), {revoke: &a}}, ledger.Accepted, "y", false},
+		{"over the lowest", []said{x, y, rule(0, "y")}, ledger.Accepted, "y", true},
+		{"of the lowest", []said{x, y, rule(0, "x")}, ledger.Accepted, "x", true},
+		{"the higher sequence", []said{x, y, rule(2, "y"), rule(1, "x")}, ledger.Accepted, "y", true},
+		{"an outcome that nobody has", []said{x, y, rule(1, "z")}, ledger.Accepted, "x", false},
+		{"a higher one that nobody has", []said{x, y, rule(1, "y"), rule(2, "z")}, ledger.Accepted, "x", false},
+		{"before any report", []said{rule(1, "x")}, ledger.Open, "", false},
+		{"over failures", []said{x, failed, rule(1, "x")}, ledger.Accepted, "x", true},
+		{"what a failed unit wrote", []said{failed, rule(1, "")}, ledger.Failed, "", false},
+		{"of a revoked agent", []said{x, y, rule(1, "x"), {revoke: &a}}, ledger.Accepted, "y", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := told(t, terms(c.quorum, 0), c.said)
+			l := told(t, terms(0), c.said)
 			u := wantStatus(t, l, u0, c.status)
 			if (c.want != "" && u.Outcome != outcome(c.want)) || u.Ruled != c.ruled {
 				t.Errorf("%+v", u)
@@ -305,32 +212,14 @@ func TestRulingsSettle(t *testing.T) {
 }
 
 func TestTheRuledOutcomeNeedsNoReport(t *testing.T) {
-	l := told(t, terms(1, 0), []said{rule(2, "y"), rule(1, "x")})
+	l := told(t, terms(0), []said{rule(2, "y"), rule(1, "x")})
 	if ruled, other := l.RuledOutcome(u0), l.RuledOutcome(u0+1); ruled != outcome("y") || !other.IsZero() {
 		t.Errorf("got %s and %s", ruled, other)
 	}
 }
 
-func TestRulingSettlesAConflict(t *testing.T) {
-	all := []said{}
-	for i, what := range []string{"x", "x", "y", "y"} {
-		all = append(all, by("", reportOf(fmt.Sprint(i), u0, 0, what)))
-	}
-	l := told(t, terms(2, 0), all)
-	wantStatus(t, l, u0, ledger.Conflict)
-	if c := l.Counts(before); c.Conflict != 1 || c.Differs != 0 || c.UsefulCPU != 0 || c.CPU != 4*time.Second {
-		t.Errorf("%+v", c)
-	}
-	if err := rule(1, "y").tell(l); err != nil {
-		t.Fatal(err)
-	}
-	if u := wantStatus(t, l, u0, ledger.Accepted); u.Outcome != outcome("y") || !u.Differs {
-		t.Errorf("%+v", u)
-	}
-}
-
 func TestRulingOfAnotherJobIsNotLookedAt(t *testing.T) {
-	l := told(t, terms(1, 0), []said{by("", reportOf("a", u0, 0, "x")), by("", reportOf("b", u0, 1, "y"))})
+	l := told(t, terms(0), []said{reported(reportOf("a", u0, 0, "x")), reported(reportOf("b", u0, 1, "y"))})
 	r := rule(1, "y").ruling
 	r.Job[0]++
 	if l.AddRuling(jobs.DigestOf(r.Encode()), r) || l.Unit(u0, before).Ruled {
@@ -339,8 +228,8 @@ func TestRulingOfAnotherJobIsNotLookedAt(t *testing.T) {
 }
 
 func TestRevocationReopens(t *testing.T) {
-	l := told(t, terms(1, 1), []said{
-		by("", reportOf("a", u0, 0, "x")), by("", reportOf("a", u0+1, 0, "")), by("", reportOf("b", u0+1, 1, "")),
+	l := told(t, terms(1), []said{
+		reported(reportOf("a", u0, 0, "x")), reported(reportOf("a", u0+1, 0, "")), reported(reportOf("b", u0+1, 1, "")),
 	})
 	wantStatus(t, l, u0, ledger.Accepted)
 	wantStatus(t, l, u0+1, ledger.Failed)
@@ -362,24 +251,20 @@ func TestPoolsOfOneAndTwoAgents(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		agents int
-		quorum uint32
-		want   uint64
 	}{
-		{"one agent", 1, 1, nUnits},
-		{"two agents", 2, 1, nUnits},
-		{"one agent, quorum of two", 1, 2, 0},
-		{"two agents, quorum of two", 2, 2, nUnits},
+		{"one agent", 1},
+		{"two agents", 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := ledger.New(terms(c.quorum, 0))
+			l := ledger.New(terms(0))
 			for unit := uint64(firstUnit); unit < firstUnit+nUnits; unit++ {
 				for i := range c.agents {
-					if err := by("", reportOf(fmt.Sprint(i), unit, 0, "x")).tell(l); err != nil {
+					if err := reported(reportOf(fmt.Sprint(i), unit, 0, "x")).tell(l); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
-			if got := l.Counts(before); got.Accepted != c.want || got.Open != nUnits-c.want || got.Differs != 0 {
+			if got := l.Counts(before); got.Accepted != nUnits || got.Open != 0 || got.Differs != 0 {
 				t.Errorf("%+v", got)
 			}
 		})
@@ -387,7 +272,7 @@ func TestPoolsOfOneAndTwoAgents(t *testing.T) {
 }
 
 func TestWhatEndsAJob(t *testing.T) {
-	x := by("", reportOf("a", u0, 0, "x"))
+	x := reported(reportOf("a", u0, 0, "x"))
 	for _, c := range []struct {
 		name string
 		said []said
@@ -399,7 +284,7 @@ func TestWhatEndsAJob(t *testing.T) {
 		{"its submitter revoked", []said{x, {revoke: &submitter}}, ledger.Dead},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := told(t, terms(1, 0), c.said)
+			l := told(t, terms(0), c.said)
 			if u := wantStatus(t, l, u0, c.want); u.Outcome != outcome("x") {
 				t.Errorf("its outcome is forgotten: %+v", u)
 			}
@@ -428,10 +313,10 @@ func TestReportsThatDoNotBelongHere(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := ledger.New(terms(1, 0))
+			l := ledger.New(terms(0))
 			r := reportOf("a", u0, 0, "x")
 			spoil(r)
-			if fresh, err := l.AddReport(reportID(r), r, ""); fresh || jobs.KindOf(err) != jobs.Invalid {
+			if fresh, err := l.AddReport(reportID(r), r); fresh || jobs.KindOf(err) != jobs.Invalid {
 				t.Fatalf("%v, %v", fresh, err)
 			}
 			if c := l.Counts(before); c != (ledger.Counts{Open: nUnits}) {
@@ -442,7 +327,7 @@ func TestReportsThatDoNotBelongHere(t *testing.T) {
 }
 
 func TestUnitsBeyondTheShard(t *testing.T) {
-	l := ledger.New(terms(1, 0))
+	l := ledger.New(terms(0))
 	for _, unit := range []uint64{0, firstUnit - 1, firstUnit + nUnits, 1<<64 - 1} {
 		if got := l.Unit(unit, before); got != (ledger.Unit{}) {
 			t.Errorf("unit %d: %+v", unit, got)
@@ -460,13 +345,13 @@ func TestUnitsBeyondTheShard(t *testing.T) {
 
 // TestTries: every run of a unit that somebody reported, in the order of attempts, but for those of revoked agents.
 func TestTries(t *testing.T) {
-	l := ledger.New(terms(1, 3))
+	l := ledger.New(terms(3))
 	revoked := agent("revoked")
 	for _, s := range []said{
-		by("", reportOf("b", u0, 1, "x")),
-		by("", reportOf("a", u0, 0, "")),
-		by("", reportOf("revoked", u0, 2, "y")),
-		by("", reportOf("a", u0+1, 0, "z")),
+		reported(reportOf("b", u0, 1, "x")),
+		reported(reportOf("a", u0, 0, "")),
+		reported(reportOf("revoked", u0, 2, "y")),
+		reported(reportOf("a", u0+1, 0, "z")),
 		{revoke: &revoked},
 		{seal: true},
 	} {

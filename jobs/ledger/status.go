@@ -3,7 +3,6 @@ package ledger
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"idlegrid/jobs"
 )
@@ -16,14 +15,13 @@ const (
 	Open Status = iota + 1
 	Accepted
 	Failed
-	Conflict
 	Sealed
 	Dead
 )
 
 // String returns the word shown to people and written into units.json.
 func (s Status) String() string {
-	names := [...]string{"none", "open", "accepted", "failed", "conflict", "sealed", "dead"}
+	names := [...]string{"none", "open", "accepted", "failed", "sealed", "dead"}
 	if int(s) >= len(names) {
 		return fmt.Sprintf("status %d", uint8(s))
 	}
@@ -32,7 +30,7 @@ func (s Status) String() string {
 
 // verdict is what the records say of one unit, apart from what ends the whole job.
 type verdict struct {
-	status   Status // Open, Accepted, Failed or Conflict
+	status   Status // Open, Accepted or Failed
 	from     *entry // of an accepted unit its outcome, else its last failure, if any
 	differs  bool
 	ruled    bool
@@ -51,24 +49,16 @@ func (l *Ledger) judge(entries []entry, unit uint64) verdict {
 		v.from = firstWith(entries, r.outcome)
 		v.ruled = v.from != nil
 	}
-	conflict := false
-	switch {
-	case v.ruled:
-	case l.terms.Quorum == 1:
+	if !v.ruled {
 		v.from = firstSuccess(entries)
-	default:
-		v.from, conflict = agreed(entries, int(l.terms.Quorum))
 	}
-	switch {
-	case v.from != nil:
+	if v.from != nil {
 		v.status = Accepted
-	case conflict:
-		v.status = Conflict
-	default:
+	} else {
 		v.from = lastFailure(entries)
 		if final := l.terms.finalFailure(entries); final != nil {
 			v.status, v.from = Failed, final
-		} else if l.terms.isFailed(entries, failures) {
+		} else if failures > l.terms.Retries {
 			v.status = Failed
 		}
 		v.noteStops(entries)
@@ -105,30 +95,14 @@ func (v *verdict) look(entries []entry) (failures uint32) {
 	return failures
 }
 
-// finalFailure returns a failure after which the unit gets no retries, or nil. With a quorum, no single report is final.
+// finalFailure returns a failure after which the unit gets no retries, or nil.
 func (t *Terms) finalFailure(entries []entry) *entry {
-	for i := 0; t.TimeoutIsFinal && t.Quorum == 1 && i < len(entries); i++ {
+	for i := 0; t.TimeoutIsFinal && i < len(entries); i++ {
 		if e := &entries[i]; e.failure == jobs.FailureTimeout && !e.report.author.revoked {
 			return e
 		}
 	}
 	return nil
-}
-
-// isFailed reports whether a unit without an accepted outcome, with failures in so many attempts, has failed for good.
-func (t *Terms) isFailed(entries []entry, attempts uint32) bool {
-	if t.Quorum == 1 || attempts <= t.Retries {
-		return attempts > t.Retries
-	}
-	owners, succeeded := map[string]bool{}, false
-	for i := range entries {
-		e := &entries[i]
-		succeeded = succeeded || e.success()
-		if e.failure != 0 && !e.report.author.revoked {
-			owners[e.report.author.owner] = true
-		}
-	}
-	return len(owners) >= int(t.Quorum) || !succeeded && uint64(attempts) >= t.MostAttempts()
 }
 
 // success reports whether the entry is one, by an author who is not revoked, and its outcome is not lost.
@@ -161,80 +135,4 @@ func lastFailure(entries []entry) *entry {
 		}
 	}
 	return nil
-}
-
-// vote is what speaks for one outcome.
-type vote struct {
-	from      *entry // the first of its entries
-	owners    map[string]bool
-	platforms map[*platform]bool
-}
-
-// agreed returns the accepted one of those outcomes that at least quorum owners reported, or says that they
-// are in conflict.
-func agreed(entries []entry, quorum int) (accepted *entry, conflict bool) {
-	if len(entries) < quorum {
-		return nil, false
-	}
-	taken := map[*platform]bool{}
-	var best *platform
-	for _, v := range votes(entries) {
-		if len(v.owners) < quorum {
-			continue
-		}
-		for p := range v.platforms {
-			if taken[p] {
-				return nil, true
-			}
-			taken[p] = true
-			if best == nil || p.compare(best) < 0 {
-				best, accepted = p, v.from
-			}
-		}
-	}
-	return accepted, false
-}
-
-// votes gathers what speaks for each outcome, leaving out agents with two of them.
-func votes(entries []entry) map[jobs.Digest]*vote {
-	twice := equivocators(entries)
-	votes := map[jobs.Digest]*vote{}
-	for i := range entries {
-		e := &entries[i]
-		if !e.success() || twice[e.report.author] {
-			continue
-		}
-		v := votes[e.outcome]
-		if v == nil {
-			v = &vote{from: e, owners: map[string]bool{}, platforms: map[*platform]bool{}}
-			votes[e.outcome] = v
-		}
-		v.owners[e.report.author.owner] = true
-		v.platforms[e.report.platform] = true
-	}
-	return votes
-}
-
-// equivocators returns the agents with two different outcomes of the unit.
-func equivocators(entries []entry) map[*author]bool {
-	said := map[*author]jobs.Digest{}
-	twice := map[*author]bool{}
-	for i := range entries {
-		e := &entries[i]
-		if !e.success() {
-			continue
-		}
-		if outcome, ok := said[e.report.author]; ok && outcome != e.outcome {
-			twice[e.report.author] = true
-		}
-		said[e.report.author] = e.outcome
-	}
-	return twice
-}
-
-func (p *platform) compare(q *platform) int {
-	if c := strings.Compare(p.runtime, q.runtime); c != 0 {
-		return c
-	}
-	return strings.Compare(p.system, q.system)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestStoppedUnit(t *testing.T) {
-	job := terms(1, 2)
+	job := terms(2)
 	stop := func(agent string, ran time.Duration) said {
 		r := reportOf(agent, job.First, 1, "output of "+agent)
 		u := &r.Bundles[0].Units[0]
@@ -20,9 +20,9 @@ func TestStoppedUnit(t *testing.T) {
 			u.Outcome = jobs.Digest{}
 		}
 		ledger.MakeStopsFinal(r, &manifest.Manifest{Bundle: job.Bundle, Retries: job.Retries})
-		return by(agent, r)
+		return reported(r)
 	}
-	failed := by("a", reportOf("a", job.First, 0, "an error"))
+	failed := reported(reportOf("a", job.First, 0, "an error"))
 	failed.report.Bundles[0].Units[0].Failure.Kind = jobs.FailureExit
 	for name, c := range map[string]struct {
 		records []said // the first one counts
@@ -33,7 +33,7 @@ func TestStoppedUnit(t *testing.T) {
 		"waiting for a retry":  {[]said{failed, stop("b", 0)}, ledger.Failed, 1},
 		"running":              {[]said{stop("a", time.Hour), stop("b", 0), stop("c", 0)}, ledger.Failed, 1},
 		"copied":               {[]said{stop("b", time.Hour), stop("a", time.Minute), stop("c", time.Minute)}, ledger.Failed, 3},
-		"successful elsewhere": {[]said{by("b", reportOf("b", job.First, 0, "x")), stop("a", time.Hour), stop("c", 0)}, ledger.Accepted, 2},
+		"successful elsewhere": {[]said{reported(reportOf("b", job.First, 0, "x")), stop("a", time.Hour), stop("c", 0)}, ledger.Accepted, 2},
 	} {
 		want := c.records[0].report.Bundles[0].Units[0].Outcome
 		for range 2 {

@@ -25,7 +25,6 @@ type Terms struct {
 	First     uint64 // number of the shard's first unit, a multiple of Bundle
 	Units     uint64 // units of the shard
 	Bundle    uint32 // units of a bundle, at least 1; the shard's last bundle may have fewer
-	Quorum    uint32 // owners who must agree; 0 is 1
 	Retries   uint32 // a unit fails for good after one failed attempt more than this
 	Created   time.Time
 	Expires   time.Time
@@ -40,7 +39,7 @@ func TermsOf(job jobs.JobID, m *manifest.Manifest, shard uint32) Terms {
 	firstBundle, bundles := m.ShardRange(shard)
 	t := Terms{
 		Job: job, Submitter: m.Submitter, Shard: shard, First: firstBundle * uint64(m.Bundle), Bundle: m.Bundle,
-		Quorum: m.Quorum, Retries: m.Retries, Created: m.Created, Expires: m.Expires,
+		Retries: m.Retries, Created: m.Created, Expires: m.Expires,
 		TimeoutIsFinal: m.IsFinalFailure(jobs.FailureTimeout),
 	}
 	if bundles > 0 {
@@ -74,18 +73,8 @@ func (t *Terms) last(said []place) (last place, tooMany bool) {
 	return said[t.most()-1], true
 }
 
-// wellBeyond is how many times as many attempts as else end a unit of which too few owners say that it fails: in a pool
-// of fewer owners than the quorum it would be tried for ever.
-const wellBeyond = 4
-
-// MostAttempts returns in how many attempts a unit may fail until it has failed for good.
-func (t *Terms) MostAttempts() uint64 {
-	n := uint64(t.Retries) + 1
-	if t.Quorum > 1 {
-		n *= wellBeyond
-	}
-	return n
-}
+// MostAttempts returns the number of failed attempts after which a unit has failed permanently.
+func (t *Terms) MostAttempts() uint64 { return uint64(t.Retries) + 1 }
 
 // Expired reports whether the job is past its time for whoever reads.
 func (t *Terms) Expired(now time.Time) bool { return now.After(t.Expires) }

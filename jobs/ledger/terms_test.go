@@ -25,7 +25,7 @@ func TestTermsOfTheShardsOfAJob(t *testing.T) {
 		got := ledger.TermsOf(theJob, m, c.shard)
 		want := ledger.Terms{
 			Job: theJob, Submitter: submitter, Shard: c.shard, First: c.first, Units: c.units, Bundle: 10,
-			Quorum: 1, Retries: 3, Expires: expires,
+			Retries: 3, Expires: expires,
 		}
 		if got != want {
 			t.Errorf("shard %d: %+v, expected %+v", c.shard, got, want)
@@ -45,7 +45,7 @@ func TestNextOpenSkipsWhatIsDone(t *testing.T) {
 		}
 		r := reportOf("a", unit, 0, "x")
 		r.Bundles[0].Bundle = unit
-		if _, err := l.AddReport(reportID(r), r, ""); err != nil {
+		if _, err := l.AddReport(reportID(r), r); err != nil {
 			t.Fatal(err)
 		}
 	}

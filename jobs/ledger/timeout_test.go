@@ -8,8 +8,8 @@ import (
 )
 
 func TestDefaultTimeoutIsFinal(t *testing.T) {
-	unit := terms(1, 2).First
-	timeout := by("a", reportOf("a", unit, 0, ""))
+	unit := terms(2).First
+	timeout := reported(reportOf("a", unit, 0, ""))
 	timeout.report.Bundles[0].Units[0].Failure.Kind = jobs.FailureTimeout
 	for name, c := range map[string]struct {
 		final   bool
@@ -18,10 +18,10 @@ func TestDefaultTimeoutIsFinal(t *testing.T) {
 	}{
 		"a stated timeout":    {false, []said{timeout}, ledger.Open},
 		"the default timeout": {true, []said{timeout}, ledger.Failed},
-		"another failure":     {true, []said{by("a", reportOf("a", unit, 0, ""))}, ledger.Open},
-		"a success elsewhere": {true, []said{timeout, by("b", reportOf("b", unit, 0, "x"))}, ledger.Accepted},
+		"another failure":     {true, []said{reported(reportOf("a", unit, 0, ""))}, ledger.Open},
+		"a success elsewhere": {true, []said{timeout, reported(reportOf("b", unit, 0, "x"))}, ledger.Accepted},
 	} {
-		job := terms(1, 2)
+		job := terms(2)
 		job.TimeoutIsFinal = c.final
 		if got := told(t, job, c.records).Unit(unit, job.Created).Status; got != c.want {
 			t.Errorf("%s: the unit is %s, expected %s", name, got, c.want)

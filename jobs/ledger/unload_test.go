@@ -48,7 +48,7 @@ func TestUnloadedLedgerContinuesWithoutForgottenOrUnreadableReports(t *testing.T
 		reports := map[jobs.Digest]*record.Report{}
 		l := ledger.NewWithPages(terms, rapid.Uint64Range(1, 4).Draw(t, "bundles per page"))
 		for i := range all {
-			if all[i].owner = ""; all[i].report != nil {
+			if all[i].report != nil {
 				reports[reportID(all[i].report)] = all[i].report
 			}
 			if err := all[i].tell(l); err != nil {
@@ -77,7 +77,7 @@ func TestUnloadedLedgerContinuesWithoutForgottenOrUnreadableReports(t *testing.T
 
 // TestPollingDoesNotLoad calls what idle agents and the coordinator call all the time.
 func TestPollingDoesNotLoad(t *testing.T) {
-	l := told(t, terms(1, 0), []said{by("", reportOf("a", terms(1, 0).First, 0, "x"))})
+	l := told(t, terms(0), []said{reported(reportOf("a", terms(0).First, 0, "x"))})
 	l.Unload(func(jobs.Digest) *record.Report {
 		t.Error("the ledger was loaded")
 		return nil
@@ -90,13 +90,13 @@ func TestPollingDoesNotLoad(t *testing.T) {
 }
 
 func TestUnavailableResults(t *testing.T) {
-	unit := terms(1, 0).First
+	unit := terms(0).First
 	first, second := reportOf("a", unit, 0, "x"), reportOf("b", unit, 1, "y")
-	l := told(t, terms(1, 0), []said{by("", first)})
+	l := told(t, terms(0), []said{reported(first)})
 	l.SetUnavailable(map[jobs.Digest]bool{reportID(first): true})
 	l.Unload(func(jobs.Digest) *record.Report { return first })
 	wantStatus(t, l, unit, ledger.Open)
-	if err := by("", second).tell(l); err != nil {
+	if err := reported(second).tell(l); err != nil {
 		t.Fatal(err)
 	}
 	if u := wantStatus(t, l, unit, ledger.Accepted); u.Outcome != outcome("y") {

@@ -33,15 +33,15 @@ type ReportRef struct {
 	Attempt  uint32
 }
 
-// Counts are the units of a shard by status, and what they cost. The first six add up to its units, Differs
+// Counts are the units of a shard by status, and what they cost. The first five add up to its units, Differs
 // is a part of Accepted, and QuietExits and Stopped are parts of Failed.
 type Counts struct {
-	Open, Accepted, Failed, Conflict, Sealed, Dead uint64
-	Differs                                        uint64
-	QuietExits                                     uint64        // by the unit's last failure; see QuietExitText
-	Stopped                                        uint64        // see StoppedFailure
-	UsefulCPU                                      time.Duration // of the accepted outcomes, as Account has it
-	CPU                                            time.Duration // of all reports
+	Open, Accepted, Failed, Sealed, Dead uint64
+	Differs                              uint64
+	QuietExits                           uint64        // by the unit's last failure; see QuietExitText
+	Stopped                              uint64        // see StoppedFailure
+	UsefulCPU                            time.Duration // of the accepted outcomes, as Account has it
+	CPU                                  time.Duration // of all reports
 }
 
 // Units returns the shard's units.
@@ -92,7 +92,7 @@ func (l *Ledger) ref(e *entry) ReportRef {
 	}
 	times.CPU += l.lineages[e.end()].Before()
 	return ReportRef{
-		ID: r.id, Author: r.author.id, Pack: pack, Runtime: r.platform.runtime, Platform: r.platform.system,
+		ID: r.id, Author: r.author.id, Pack: pack, Runtime: r.platform.Value().runtime, Platform: r.platform.Value().system,
 		Times: times, Attempt: e.attempt,
 	}
 }
@@ -106,8 +106,7 @@ func (l *Ledger) Counts(now time.Time) Counts {
 	case Sealed:
 		c.Sealed = l.terms.Units
 	default:
-		c.Open, c.Accepted = l.tally.units[Open], l.tally.units[Accepted]
-		c.Failed, c.Conflict = l.tally.units[Failed], l.tally.units[Conflict]
+		c.Open, c.Accepted, c.Failed = l.tally.units[Open], l.tally.units[Accepted], l.tally.units[Failed]
 		c.Differs, c.QuietExits, c.Stopped = l.tally.differs, l.tally.quiet, l.tally.stopped
 	}
 	return c

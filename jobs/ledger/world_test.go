@@ -30,10 +30,10 @@ var (
 	before    = expires.Add(-time.Hour)
 )
 
-func terms(quorum, retries uint32) ledger.Terms {
+func terms(retries uint32) ledger.Terms {
 	return ledger.Terms{
 		Job: theJob, Submitter: submitter, Shard: 1, First: firstUnit, Units: nUnits, Bundle: bundleSize,
-		Quorum: quorum, Retries: retries, Created: created, Expires: expires,
+		Retries: retries, Created: created, Expires: expires,
 	}
 }
 
@@ -44,7 +44,6 @@ func reportID(r *record.Report) jobs.Digest { return jobs.DigestOf(r.Encode()) }
 // said is one thing that a ledger may be told. Exactly one of its fields is set.
 type said struct {
 	report *record.Report
-	owner  string
 	ruling *record.Ruling
 	revoke *jobs.AgentID
 	cancel bool
@@ -54,7 +53,7 @@ type said struct {
 func (s said) tell(l *ledger.Ledger) error {
 	switch {
 	case s.report != nil:
-		_, err := l.AddReport(reportID(s.report), s.report, s.owner)
+		_, err := l.AddReport(reportID(s.report), s.report)
 		return err
 	case s.ruling != nil:
 		l.AddRuling(jobs.DigestOf(s.ruling.Encode()), s.ruling)
@@ -100,11 +99,11 @@ func on(platform string, r *record.Report) *record.Report {
 	return r
 }
 
-func by(owner string, r *record.Report) said { return said{report: r, owner: owner} }
+func reported(r *record.Report) said { return said{report: r} }
 
 // drawTerms draws the terms of the small world.
 func drawTerms(t *rapid.T) ledger.Terms {
-	return terms(uint32(rapid.IntRange(0, 3).Draw(t, "quorum")), uint32(rapid.IntRange(0, 2).Draw(t, "retries")))
+	return terms(uint32(rapid.IntRange(0, 2).Draw(t, "retries")))
 }
 
 // drawSaid draws what may happen in a grid with failing, disagreeing, lying and revoked agents.
@@ -163,12 +162,10 @@ func drawReport(t *rapid.T) said {
 	if len(r.Bundles) == 0 {
 		r.Pack = jobs.Blob{}
 	}
-	// Now and then one machine has a second certificate, with another owner.
-	owner := fmt.Sprint("owner ", (who+rapid.SampledFrom([]int{0, 0, 0, 0, 0, 1}).Draw(t, "moved"))/2)
 	if r.Check() != nil { // names a unit twice in an attempt
 		r.Bundles = r.Bundles[:1]
 	}
-	return by(owner, r)
+	return reported(r)
 }
 
 // drawHour draws one of the job's life, or near it, or far from it.

@@ -32,7 +32,7 @@ type Manifest struct {
 	Inputs       jobs.Blob // an encoded list of Input
 	Units        uint64
 	Bundle       uint32 // units recorded together
-	Quorum       uint32 // owners that must report the same outcome
+	Quorum       uint32 // owners that must report the same outcome; only 1 is supported
 	Memory       uint64 // bytes, a whole number of WebAssembly pages
 	Timeout      time.Duration
 	Checkpoint   time.Duration // see CheckpointEvery; 0: the default, NoCheckpoint: none
@@ -138,11 +138,10 @@ func (m *Manifest) Blobs() []jobs.Blob {
 	return blobs
 }
 
-// CheckpointEvery returns how often a unit's state is saved; 0: never. With more than one owner to report an outcome
-// it never is, since one owner's poisoned state would come to the others.
+// CheckpointEvery returns how often a unit's state is saved; 0: never.
 func (m *Manifest) CheckpointEvery() time.Duration {
 	switch {
-	case m.Checkpoint == NoCheckpoint || m.Quorum > 1:
+	case m.Checkpoint == NoCheckpoint:
 		return 0
 	case m.Checkpoint == 0:
 		return DefaultCheckpoint

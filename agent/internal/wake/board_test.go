@@ -299,7 +299,7 @@ func TestProgressBeyondALedger(t *testing.T) {
 				report := &record.Report{Job: testJob, Author: id(1), Counter: unit + 1, Pack: jobs.Blob{Digest: jobs.Digest{1}, Size: 1}, Bundles: []record.BundleReport{{
 					Bundle: unit / 2, Units: []record.UnitReport{{Unit: unit, Outcome: jobs.Digest{1}}},
 				}}}
-				must(led.AddReport(jobs.Digest{byte(unit)}, report, ""))
+				must(led.AddReport(jobs.Digest{byte(unit)}, report))
 			}
 			return led
 		}

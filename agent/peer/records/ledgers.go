@@ -112,12 +112,11 @@ func (s *shardReports) loadIntoLedger(id jobs.Digest) {
 
 func (s *shardReports) addToLedger(id jobs.Digest, r *record.Report) {
 	set := s.job.set
-	owner := set.authors.owner(r.Author)
 	s.useLedger(func(l *ledger.Ledger) {
 		if set.revoked.Voids(r.Author) {
 			l.Revoke(r.Author)
 		}
-		if _, err := l.AddReport(id, r, owner); err != nil {
+		if _, err := l.AddReport(id, r); err != nil {
 			set.log.Error("ledger refuses a verified report", "id", id, "err", err) // unitsExist should have refused it.
 		}
 	})

@@ -18,7 +18,7 @@ const (
 	unitsALook = 1 << 14
 )
 
-// Failures tells why the first units failed or are in conflict, as this agent's records have it.
+// Failures tells why the first units failed, as this agent's records have it.
 func (s *Steward) Failures(ctx context.Context, req *gridv1.FailuresRequest) (*gridv1.FailuresReply, error) {
 	if _, err := rpc.Allow(ctx, gridv1.Steward_Failures_FullMethodName); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (s *Steward) Failures(ctx context.Context, req *gridv1.FailuresRequest) (*g
 	return f.reply(s.o.Store)
 }
 
-// failures looks for units that failed, or are in conflict, a part of the shard at a time: nobody else gets at the
+// failures looks for units that failed, a part of the shard at a time: nobody else gets at the
 // records meanwhile.
 type failures struct {
 	most  int
@@ -62,14 +62,14 @@ type failedUnit struct {
 func (f *failures) begin(l *ledger.Ledger) {
 	c := l.Counts(f.now)
 	first, units := l.Units()
-	f.left, f.next, f.end = c.Failed+c.Conflict, first, first+units
+	f.left, f.next, f.end = c.Failed, first, first+units
 }
 
 func (f *failures) done() bool { return f.left == 0 || len(f.found) >= f.most || f.next >= f.end }
 
 func (f *failures) look(l *ledger.Ledger) {
 	for stop := min(f.end, f.next+unitsALook); f.next < stop && !f.done(); f.next++ {
-		if u := l.Unit(f.next, f.now); u.Status == ledger.Failed || u.Status == ledger.Conflict {
+		if u := l.Unit(f.next, f.now); u.Status == ledger.Failed {
 			f.left--
 			f.found = append(f.found, failedUnit{u, f.next})
 		}
@@ -96,9 +96,6 @@ func (f *failures) reply(s *records.Store) (*gridv1.FailuresReply, error) {
 
 func (u *failedUnit) proto() *gridv1.FailedUnit {
 	f := &gridv1.FailedUnit{Unit: u.number, Attempts: u.Attempts}
-	if !u.Failure.Failed() { // in conflict
-		return f
-	}
 	f.Failure, f.Pack, f.Author = record.FailureToProto(u.Failure), record.BlobToProto(u.From.Pack), u.From.Author[:]
 	if !u.Outcome.IsZero() {
 		f.Outcome = u.Outcome[:]

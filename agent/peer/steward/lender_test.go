@@ -144,7 +144,7 @@ func (b *table) reportAttempt(who int, bundle uint64, attempt uint32, failed boo
 		Job: b.led.Terms().Job, Shard: b.led.Terms().Shard, Author: agent(who), Counter: b.counter,
 		Runtime: "r", Platform: "p", Bundles: []record.BundleReport{br},
 	}
-	if _, err := b.led.AddReport(jobs.DigestOf(fmt.Append(nil, b.counter)), r, ""); err != nil {
+	if _, err := b.led.AddReport(jobs.DigestOf(fmt.Append(nil, b.counter)), r); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -403,19 +403,6 @@ func TestNotesOfWhoTurnsHere(t *testing.T) {
 	}
 }
 
-// With more than one owner to report an outcome nobody goes on from what another reached: one poisoned checkpoint would
-// be the outcome of all.
-func TestQuorumSharesNoCheckpoints(t *testing.T) {
-	inBench(t, func(t *testing.T, b *bench) {
-		j, shard := b.lentJob(func(m *manifest.Manifest) { m.Quorum = 2 })
-		b.bring(1, shard, &gridv1.ExchangeRequest{Held: holds(0)}, b.note(b.agents[1], j, 0, 1))
-		b.bring(1, shard, &gridv1.ExchangeRequest{})
-		if reply := b.ask(2, shard, 1); len(reply.GetLend()) != 1 || len(given(t, reply)) != 0 || b.notes.total != 0 {
-			t.Errorf("lent %v with %v", reply.GetLend(), given(t, reply))
-		}
-	})
-}
-
 // A steward that lends nothing of the shard keeps what it is told aside, lists nobody as its lessee for that, and gives
 // it with the leases when it lends.
 func TestNotesToldAside(t *testing.T) {

@@ -118,7 +118,7 @@ func (s *Steward) addLeases(reply *gridv1.SummaryReply, req *gridv1.SummaryReque
 }
 
 func countsToProto(c ledger.Counts, r *gridv1.SummaryReply) {
-	r.Open, r.Accepted, r.Failed, r.Conflict = c.Open, c.Accepted, c.Failed, c.Conflict
+	r.Open, r.Accepted, r.Failed = c.Open, c.Accepted, c.Failed
 	r.Differs, r.Sealed, r.Dead = c.Differs, c.Sealed, c.Dead
 	r.UsefulCpuUs, r.CpuUs = uint64(c.UsefulCPU.Microseconds()), uint64(c.CPU.Microseconds())
 }

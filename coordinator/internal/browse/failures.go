@@ -32,7 +32,6 @@ const (
 type Failure struct {
 	Unit       uint64 // in the original's numbering
 	Parameters string // as "name=value, ...", possibly shortened; empty if there are none, or they are not known
-	Conflict   bool
 	Cause      jobs.Failure
 	Attempts   uint32
 	Stderr     string // its beginning and end; empty if the unit wrote none, or it is not known
@@ -85,11 +84,11 @@ func failedFromProto(run *records.Job, units []*gridv1.FailedUnit) (failed []fai
 		if p.GetUnit() >= run.Manifest.Units {
 			return nil, jobs.Errorf(jobs.Invalid, "a steward lists unit %d of a job with %d units", p.GetUnit(), run.Manifest.Units)
 		}
+		if p.GetFailure() == nil {
+			return nil, jobs.Errorf(jobs.Invalid, "a steward lists unit %d as failed, but gives no failure", p.GetUnit())
+		}
 		u := job.Unit{Place: job.Place{Run: run, Index: p.GetUnit()}}
 		u.Status, u.Attempts = ledger.Failed, p.GetAttempts()
-		if p.GetFailure() == nil {
-			u.Status = ledger.Conflict
-		}
 		var errs [4]error
 		u.Failure, errs[0] = record.FailureFromProto(p.GetFailure())
 		if len(p.GetOutcome()) > 0 && p.GetPack() != nil {
@@ -120,7 +119,7 @@ func (s *session) failedByReports(ctx context.Context, counts Counts) (failed []
 			return failed, err
 		}
 		for i, u := range window.Units {
-			if (u.Status == ledger.Failed || u.Status == ledger.Conflict) && len(failed) < wanted {
+			if u.Status == ledger.Failed && len(failed) < wanted {
 				failed = append(failed, failedUnit{first + uint64(i), u})
 			}
 		}
@@ -133,7 +132,7 @@ func (s *session) describeFailures(ctx context.Context, failed []failedUnit, f, 
 	id, encrypted := s.job.ID().Short(), s.job.Manifest().IsEncrypted()
 	var units []job.Unit
 	for _, u := range failed {
-		one := Failure{Unit: u.number, Conflict: u.Status == ledger.Conflict, Cause: u.Failure, Attempts: u.Attempts}
+		one := Failure{Unit: u.number, Cause: u.Failure, Attempts: u.Attempts}
 		if encrypted {
 			one.Cause.Text = confidential.Hide(one.Cause.Text)
 			one.Missing = fmt.Sprintf("Its submitter can read its output with: gridctl logs %s %d", id, one.Unit)

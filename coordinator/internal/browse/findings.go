@@ -30,7 +30,7 @@ const (
 type Counts struct {
 	Job     records.Job // the original
 	Retries int
-	Failing uint64   // units that have failed or are in conflict, after retries
+	Failing uint64   // units that have failed, after retries
 	ByShard []uint64 // the same for each shard of the original, without retries
 }
 

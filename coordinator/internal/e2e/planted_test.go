@@ -44,7 +44,7 @@ var plantedBugs = []plantedBug{
 		fault: "kill", finds: []string{"has open units", `gave "wrong`}, // a liar's is the only report
 	},
 	{
-		name: "records.first", what: "the first report of a unit always wins", file: "records/ledgers.go", before: "if _, err := l.AddReport(id, r, owner)",
+		name: "records.first", what: "the first report of a unit always wins", file: "records/ledgers.go", before: "if _, err := l.AddReport(id, r)",
 		code: `for _, b := range r.Bundles {
 			for _, u := range b.Units {
 				if l.Unit(u.Unit, time.Now()).Status.String() == "accepted" { return }

@@ -79,7 +79,7 @@ func (c *chaos) sample() {
 			if !c.knows(m, w) {
 				continue
 			}
-			if n := w.Counts(m); n.Conflict > 0 || n.Failed > 0 || n.Differs > 0 && !w.lied {
+			if n := w.Counts(m); n.Failed > 0 || n.Differs > 0 && !w.lied {
 				c.t.Errorf("I3: %s: %s counts %+v", c.clock(), m.IP, n)
 			}
 		}
@@ -134,9 +134,8 @@ func (c *chaos) watch(w *work) {
 	c.in(10*time.Second, func() { c.watch(w) })
 }
 
-// check looks that nothing is lost, once all faults are over and everyone is back. What it does not look at: I12 and I13
-// need a quorum above one, which admission refuses so far (package ledger has I12), I14 floods (TestP11…), I17 larger blobs
-// than an office here has (package node); I19, I20, I24 and I25 have tests of their own.
+// check looks that nothing is lost, once all faults are over and everyone is back. What it does not look at: I14 needs
+// floods (TestP11…), and I17 larger blobs than an office here has (package node); I19, I20, I24 and I25 have tests of their own.
 func (c *chaos) check() {
 	healed := time.Now()
 	for name := range c.pending {
@@ -348,7 +347,7 @@ func (c *chaos) checkJob(w *work) {
 	}
 	c.sameStatus(w)
 	for _, m := range w.Stewards(jobs.ShardID{Job: w.ID}) { // I3, I6
-		if n := w.Counts(m); n.Accepted != w.units || n.Open+n.Failed+n.Conflict+n.Dead+n.Sealed > 0 || n.Differs > 0 && !w.lied {
+		if n := w.Counts(m); n.Accepted != w.units || n.Open+n.Failed+n.Dead+n.Sealed > 0 || n.Differs > 0 && !w.lied {
 			c.t.Errorf("I6: %s counts %+v of %s with %d units", m.IP, n, w.Manifest.Name, w.units)
 		}
 	}

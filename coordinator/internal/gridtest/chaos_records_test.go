@@ -92,7 +92,7 @@ func (c *chaos) checkRevoked() {
 	c.Eventually(spreads, "I11: nothing counts of the revoked "+m.IP, func() bool { return !c.authors()[id] })
 	c.finishWork()
 	for _, w := range c.jobs {
-		if !w.over() && !w.lied { // a liar's word is the only one again, which only a quorum cures
+		if !w.over() && !w.lied { // a liar's word is the only one again
 			w.Complete()
 		}
 	}

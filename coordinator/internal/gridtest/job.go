@@ -53,7 +53,7 @@ func (j *Job) Counts(m *Machine) ledger.Counts {
 	for shard := range j.shards() {
 		err := m.node.Store.WithLedger(shard, func(l *ledger.Ledger) {
 			c := l.Counts(time.Now())
-			sum.Open, sum.Accepted, sum.Failed, sum.Conflict = sum.Open+c.Open, sum.Accepted+c.Accepted, sum.Failed+c.Failed, sum.Conflict+c.Conflict
+			sum.Open, sum.Accepted, sum.Failed = sum.Open+c.Open, sum.Accepted+c.Accepted, sum.Failed+c.Failed
 			sum.Differs, sum.Dead, sum.Sealed = sum.Differs+c.Differs, sum.Dead+c.Dead, sum.Sealed+c.Sealed
 		})
 		j.grid.must(err)

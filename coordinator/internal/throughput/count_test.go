@@ -34,7 +34,7 @@ func TestCount(t *testing.T) {
 			asked.Add(1)
 			done := uint64(time.Since(began) / time.Second) // one a second and shard
 			r := &gridv1.SummaryReply{
-				Open: 16384 - done, Accepted: done - min(done, 2), Failed: min(done, 1), Conflict: min(done, 2) - min(done, 1), Lent: 8, Stewards: 3,
+				Open: 16384 - done, Accepted: done - min(done, 2), Failed: min(done, 2), Lent: 8, Stewards: 3,
 				Lessees: [][]byte{one}, UsefulCpuUs: math.MaxUint64, // a liar
 			}
 			if request.(*gridv1.SummaryRequest).GetShard().GetShard() == 1 {
@@ -58,7 +58,7 @@ func TestCount(t *testing.T) {
 		time.Sleep(91 * time.Second)
 		synctest.Wait()
 		c := g.Polled(job)
-		if !c.Known || c.Open+c.Accepted+c.Failed+c.Conflict != 2*16384 || c.Failed != 2 || c.Conflict != 2 || c.Lent != 16 || c.Agents != 2 || c.CPU <= 0 {
+		if !c.Known || c.Open+c.Accepted+c.Failed != 2*16384 || c.Failed != 4 || c.Lent != 16 || c.Agents != 2 || c.CPU <= 0 {
 			t.Errorf("%+v", c)
 		}
 		if c.Rate < 1.7 || c.Rate > 2.1 {

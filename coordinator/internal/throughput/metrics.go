@@ -90,7 +90,6 @@ func (m metrics) show(totals records.Totals, live []records.Job, p pool, shards 
 		units[ledger.Open] += s.GetOpen()
 		units[ledger.Accepted] += s.GetAccepted()
 		units[ledger.Failed] += s.GetFailed()
-		units[ledger.Conflict] += s.GetConflict()
 		units[ledger.Sealed] += s.GetSealed()
 		units[ledger.Dead] += s.GetDead()
 		lent += s.GetLent()
@@ -98,9 +97,10 @@ func (m metrics) show(totals records.Totals, live []records.Job, p pool, shards 
 		blobs.Few += s.GetBlobs().GetFew()
 		blobs.None += s.GetBlobs().GetNone()
 	}
-	for _, status := range []ledger.Status{ledger.Open, ledger.Accepted, ledger.Failed, ledger.Conflict, ledger.Sealed, ledger.Dead} {
+	for _, status := range []ledger.Status{ledger.Open, ledger.Accepted, ledger.Failed, ledger.Sealed, ledger.Dead} {
 		m.units.WithLabelValues(status.String()).Set(float64(units[status]))
 	}
+	m.units.WithLabelValues("conflict").Set(0) // No unit has this status, but queries may name the series.
 	if !p.hasStewards() {
 		lent = 0 // The summaries are old, and their leases have ended.
 	}

@@ -230,20 +230,20 @@ func (g *Gatherer) done(shard jobs.ShardID) bool {
 
 // Count is what stewards said last of a whole job.
 type Count struct {
-	Open, Accepted, Failed, Conflict uint64
-	Lent                             uint64
-	Agents                           int           // that have units of it
-	CPU                              time.Duration // of accepted outcomes
-	Held                             bool          // no shard with open units starts any
-	FailureLimit                     bool          // a shard has reached max_failures
-	Known                            bool          // of all shards
+	Open, Accepted, Failed uint64
+	Lent                   uint64
+	Agents                 int           // that have units of it
+	CPU                    time.Duration // of accepted outcomes
+	Held                   bool          // no shard with open units starts any
+	FailureLimit           bool          // a shard has reached max_failures
+	Known                  bool          // of all shards
 	pace.Estimate
 }
 
 // Finished reports whether no unit is known to be open, and all shards have been counted.
 func (c Count) Finished() bool { return c.Known && c.Open == 0 }
 
-func (c Count) done() uint64 { return c.Accepted + c.Failed + c.Conflict }
+func (c Count) done() uint64 { return c.Accepted + c.Failed }
 
 // Job returns the counts of a job, which may be archived.
 func (g *Gatherer) Job(job records.Job) (Count, error) {
@@ -298,7 +298,6 @@ func countOf(shards []*gridv1.SummaryReply) Count {
 		c.Open += s.GetOpen()
 		c.Accepted += s.GetAccepted() + s.GetSealed()
 		c.Failed += s.GetFailed()
-		c.Conflict += s.GetConflict()
 		c.CPU += time.Duration(min(s.GetUsefulCpuUs(), maxMicros)) * time.Microsecond
 		if s.GetOpen() == 0 {
 			continue // who holds leases of what is done has not been told yet

@@ -69,7 +69,7 @@ var two = with(nothing, map[string]string{
 	`agents{class="always-on"}`: "3", `agents{class="laptop"}`: "1", `reachable_agents{class="always-on"}`: "3",
 	`live_job_blobs{copies="enough"}`: "8", `live_job_blobs{copies="few"}`: "4", `live_job_blobs{copies="none"}`: "2",
 	"live_job_lent_units":               "4",
-	`live_job_units{status="accepted"}`: "10", `live_job_units{status="conflict"}`: "2", `live_job_units{status="failed"}`: "4",
+	`live_job_units{status="accepted"}`: "10", `live_job_units{status="failed"}`: "4",
 	`live_job_units{status="open"}`: "6", "live_jobs": "2", "offered_cores": "6",
 })
 
@@ -106,7 +106,7 @@ func newPool(t *testing.T) *pool {
 			return nil, jobs.Errorf(jobs.Unavailable, "%s: off", method)
 		}
 		return &gridv1.SummaryReply{
-			Open: 3, Accepted: 5, Failed: 2, Conflict: 1, Lent: 2, UsefulCpuUs: 1_750_000,
+			Open: 3, Accepted: 5, Failed: 2, Lent: 2, UsefulCpuUs: 1_750_000,
 			Blobs: &gridv1.BlobCounts{Enough: 4, Few: 2, None: 1},
 		}, nil
 	}

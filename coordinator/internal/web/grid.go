@@ -74,7 +74,6 @@ type Job struct {
 	Open      uint64
 	Accepted  uint64
 	Failed    uint64
-	Conflict  uint64
 	Lent      uint64
 	Agents    int           // that have units of it now
 	CPU       time.Duration // of accepted outcomes

@@ -60,9 +60,6 @@ func (v *jobView) Hindered() bool {
 	return slices.ContainsFunc(v.Reasons, func(r why.Reason) bool { return r.Code != "none" })
 }
 
-// Failing is how many units of the whole job have no accepted outcome, and none to come.
-func (v *jobView) Failing() uint64 { return v.Whole.Failed + v.Whole.Conflict }
-
 // MoreShards is how many shards are not shown.
 func (v *jobView) MoreShards() int { return int(v.Manifest.Shards()) - len(v.Shards) }
 

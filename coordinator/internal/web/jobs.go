@@ -80,7 +80,7 @@ type jobRow struct {
 // progress is how far a job is, in numbers for a bar and in words.
 type progress struct {
 	Known bool // how many units are done
-	// AcceptedShare and FailedShare are percentages of the units. Conflicts count as failed; FailedShare is empty without any.
+	// AcceptedShare and FailedShare are percentages of the units. FailedShare is empty if no unit has failed.
 	AcceptedShare, FailedShare string
 	Bar                        barWidths
 	Left                       string // how long it takes yet; empty: not known, or nothing is left
@@ -123,10 +123,9 @@ func progressOf(j Job) progress {
 	asked := j.State != Sealed || j.Accepted == j.Units // only a complete job is sealed
 	p := progress{Known: j.State != Unknown && j.State != Cancelled && asked}
 	if p.Known && j.Units > 0 {
-		failed := j.Failed + j.Conflict
-		p.AcceptedShare, p.Bar = percent(j.Accepted, j.Units), barOf(j.Accepted, failed, j.Units)
-		if failed > 0 {
-			p.FailedShare = percent(failed, j.Units)
+		p.AcceptedShare, p.Bar = percent(j.Accepted, j.Units), barOf(j.Accepted, j.Failed, j.Units)
+		if j.Failed > 0 {
+			p.FailedShare = percent(j.Failed, j.Units)
 		}
 	}
 	if j.State == Running {

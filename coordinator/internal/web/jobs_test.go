@@ -63,7 +63,7 @@ func TestJob(t *testing.T) {
 	a := logIn(t, p, submitter())
 	a.sees("/jobs/020202", []string{
 		"&lt;script&gt;alert(1)", "&amp; (this login)", "39 % accepted", "3 agents", "16 leased", "Unit 7", "file=&lt;script", "3 attempts", "<p>exit code 1</p>",
-		"trap: &lt;script", "its outcomes differ", "its pack", "gridctl cancel 020202000000",
+		"trap: &lt;script", "It wrote nothing to standard error.", "its pack", "gridctl cancel 020202000000",
 	}, "<script>alert")
 	for path, want := range map[string]int{
 		"/jobs/030303": http.StatusNotFound, "/jobs/0202": http.StatusNotFound, "/jobs/ffffff": http.StatusNotFound, "/jobs/020202/x": http.StatusNotFound, "/nowhere": http.StatusNotFound,
@@ -120,7 +120,7 @@ func TestJobThatFailsOrWaitsDoesNotLookWell(t *testing.T) {
 func TestProgressSeparatesFailures(t *testing.T) {
 	for want, j := range map[progress]Job{
 		{Known: true, AcceptedShare: "75 %", FailedShare: "25 %", Bar: barWidths{750, 250}}: {Units: 4, Accepted: 3, Failed: 1},
-		{Known: true, AcceptedShare: "99 %", FailedShare: "<1 %", Bar: barWidths{985, 15}}:  {Units: 1e6, Accepted: 1e6 - 1, Conflict: 1},
+		{Known: true, AcceptedShare: "99 %", FailedShare: "<1 %", Bar: barWidths{985, 15}}:  {Units: 1e6, Accepted: 1e6 - 1, Failed: 1},
 		{Known: true, AcceptedShare: "0 %", FailedShare: "100 %", Bar: barWidths{0, 1000}}:  {Units: 4, Failed: 4},
 	} {
 		if j.State = Incomplete; progressOf(j) != want {

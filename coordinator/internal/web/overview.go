@@ -95,8 +95,8 @@ func jobProblem(j Job) string {
 		return "cannot finish: " + why.StrandedReason
 	case j.State == Held && j.FailureLimit:
 		return "is held because too many units failed"
-	case j.Failed+j.Conflict > 0:
-		return "has " + program.Count(j.Failed+j.Conflict, "failed unit")
+	case j.Failed > 0:
+		return "has " + program.Count(j.Failed, "failed unit")
 	case j.stalled():
 		return "is waiting: no agent is running it"
 	}

@@ -113,7 +113,7 @@ func some() *fakeGrid {
 		Failures: []browse.Failure{
 			{Unit: 7, Parameters: "file=" + hostile, Cause: jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}, Attempts: 3, Stderr: hostile},
 			{Unit: 8, Cause: jobs.Failure{Kind: jobs.FailureTrap, Text: hostile}, Missing: "its pack " + hostile},
-			{Unit: 9, Conflict: true},
+			{Unit: 9, Cause: jobs.Failure{Kind: jobs.FailureCrash}},
 		},
 		Problems: []string{hostile},
 	}

@@ -5,7 +5,7 @@ func jobs() dashboard {
 		leased   = "sum(idlegrid_live_job_lent_units)"
 		queued   = `clamp_min(sum(idlegrid_live_job_units{status="open"}) - ` + leased + ", 0)"
 		accepted = `sum(idlegrid_live_job_units{status="accepted"})`
-		failed   = `sum(idlegrid_live_job_units{status=~"failed|conflict"})`
+		failed   = `sum(idlegrid_live_job_units{status="failed"})`
 	)
 	tile := func(title string, c color, expr, description string) panel {
 		return panel{title: title, description: description, width: 4, height: 3, format: count, queries: []query{{"", c, expr}}}
@@ -22,7 +22,7 @@ func jobs() dashboard {
 			tile("Units accepted", good, accepted, "Units of live jobs whose results can be fetched."),
 			{
 				title: "Units failed", width: 4, height: 3, format: count, threshold: &threshold{plain, 1, bad}, queries: value(failed),
-				description: "Units of live jobs that failed every attempt, or have conflicting results.",
+				description: "Units of live jobs that failed every attempt.",
 			},
 			tile("Cores offered", plain, "sum(idlegrid_offered_cores)", "The cores that agents offer now. Sleeping PCs offer none."),
 			{

@@ -45,7 +45,7 @@ type Status struct {
 	Open      uint64    `json:"open"`
 	Accepted  uint64    `json:"accepted"`
 	Failed    uint64    `json:"failed"`
-	Conflict  uint64    `json:"conflict"`
+	Conflict  uint64    `json:"conflict"` // always 0; scripts may read the key
 	Differs   uint64    `json:"differs"`
 	Lent      uint64    `json:"lent"`
 	Agents    int       `json:"agents"`
@@ -94,7 +94,7 @@ func (s *Status) ShardTimes() []*gridv1.RunTimes {
 }
 
 // Done returns how many units will not run any more.
-func (s *Status) Done() uint64 { return s.Accepted + s.Failed + s.Conflict }
+func (s *Status) Done() uint64 { return s.Accepted + s.Failed }
 
 // Over reports whether nothing of the job will run any more, unless a person lifts its failure limit.
 func (s *Status) Over() bool {
@@ -196,7 +196,6 @@ func (s *Status) add(shards []standing) {
 		s.Offline += r.GetOpen() - open
 		s.Accepted += accepted + r.GetSealed()
 		s.Failed += failed
-		s.Conflict += r.GetConflict()
 		s.Differs += r.GetDiffers()
 		s.Lent += r.GetLent()
 		s.CPU += float64(r.GetUsefulCpuUs()) / 1e6
@@ -355,8 +354,7 @@ func (g *Client) Settle(ctx context.Context, job records.Job, s *Status) {
 	if err := g.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) { tally[u.Status]++ }); err != nil {
 		return // it is not known better now
 	}
-	s.Open, s.Accepted = tally[ledger.Open], tally[ledger.Accepted]
-	s.Failed, s.Conflict = tally[ledger.Failed], tally[ledger.Conflict]
+	s.Open, s.Accepted, s.Failed = tally[ledger.Open], tally[ledger.Accepted], tally[ledger.Failed]
 	switch {
 	case s.Open > 0:
 		s.State = StateRunning

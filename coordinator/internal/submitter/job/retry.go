@@ -93,7 +93,7 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	}
 	var failed []uint64
 	err = j.EachUnit(ctx, func(number uint64, u Unit) {
-		if u.Status == ledger.Failed || u.Status == ledger.Conflict {
+		if u.Status == ledger.Failed {
 			index, _ := j.submittedRange(number, number)
 			failed = append(failed, index)
 		}

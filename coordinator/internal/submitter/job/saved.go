@@ -71,7 +71,7 @@ func (f *fetcher) hasIrreplaceableSuccess(i int) (bool, error) {
 
 // isRejected reports whether the grid has evidence against a saved result.
 func (f *fetcher) isRejected(i int, saved *results.Result) (bool, error) {
-	if f.isDistrusted(&f.Units[i], saved.Agent) {
+	if slices.Contains(f.voided, saved.Agent) {
 		return true, nil
 	}
 	return f.rulings.Reject(f.number(i), saved.Digest)
@@ -108,17 +108,6 @@ func (r Rulings) Reject(number uint64, saved jobs.Digest) (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// isDistrusted reports whether a conflict or a revocation is evidence against a saved result.
-func (f *fetcher) isDistrusted(u *Unit, author jobs.AgentID) bool {
-	switch {
-	case u.Status == ledger.Conflict:
-		return true
-	case u.Run.Manifest.Quorum > 1: // The folder does not name the other voters.
-		return len(f.voided) > 0
-	}
-	return slices.Contains(f.voided, author)
 }
 
 func (f *fetcher) receiverHas(unit uint64, digest jobs.Digest) bool {

@@ -3,39 +3,30 @@ package job
 import (
 	"testing"
 
-	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
-func TestOnlyEvidenceOverrulesASavedResult(t *testing.T) {
-	author, other := []jobs.KeyID{{1}}, []jobs.KeyID{{2}}
-	for name, c := range map[string]struct {
-		status       ledger.Status
-		voided       []jobs.KeyID
-		quorum, want bool
+func TestRevokingItsAuthorRejectsASavedResult(t *testing.T) {
+	c := storetest.New(t)
+	j := Of(c.Client, c.AddJob(c.NewManifest(1, 1)), Options{})
+	w, err := j.Window(0, j.Units())
+	must(t, err)
+	author, other := jobs.KeyID{1}, jobs.KeyID{2}
+	for name, test := range map[string]struct {
+		voided []jobs.KeyID
+		want   bool
 	}{
-		"no report":                {status: ledger.Open},
-		"the retry is lost":        {status: ledger.Failed},
-		"a vote is lost":           {status: ledger.Open, quorum: true},
-		"another agent is revoked": {status: ledger.Open, voided: other},
-		"revoked":                  {status: ledger.Open, voided: author, want: true},
-		"revoked and cancelled":    {status: ledger.Dead, voided: author, want: true},
-		"revoked and recomputed":   {status: ledger.Accepted, voided: author, want: true},
-		"a voter may be revoked":   {status: ledger.Open, voided: other, quorum: true, want: true},
-		"a conflict":               {status: ledger.Conflict, quorum: true, want: true},
+		"no revocation":            {},
+		"another agent is revoked": {voided: []jobs.KeyID{other}},
+		"its author is revoked":    {voided: []jobs.KeyID{other, author}, want: true},
 	} {
-		run := &records.Job{Manifest: &manifest.Manifest{Quorum: 1}}
-		if c.quorum {
-			run.Manifest.Quorum = 2
-		}
-		f, u := &fetcher{voided: c.voided}, &Unit{Unit: ledger.Unit{Status: c.status}, Place: Place{Run: run}}
-		if got := f.isDistrusted(u, author[0]); got != c.want {
-			t.Errorf("%s: distrusted is %t", name, got)
+		f := &fetcher{Window: w, voided: test.voided, rulings: j.Rulings()}
+		if got, err := f.isRejected(0, &results.Result{Agent: author}); err != nil || got != test.want {
+			t.Errorf("%s: rejected is %t, error %v", name, got, err)
 		}
 	}
 }

@@ -33,7 +33,7 @@ type Total struct {
 	Open     uint64 `json:"open"`
 	Accepted uint64 `json:"accepted"`
 	Failed   uint64 `json:"failed"`
-	Conflict uint64 `json:"conflict"`
+	Conflict uint64 `json:"conflict"` // always 0; scripts may read the key
 	Reused   uint64 `json:"reused"`
 	Retries  int    `json:"retries"`
 	Partial  bool   `json:"partial"` // see Job.Partial
@@ -42,7 +42,7 @@ type Total struct {
 // Document returns the status for JSON.
 func (s *Status) Document() Document {
 	return Document{Status: s.Runs.Statuses[0], RunTimes: s.RunTimes(), Total: Total{
-		State: s.State, Units: s.Units, Open: s.Open, Accepted: s.Accepted, Failed: s.Failed, Conflict: s.Conflict,
+		State: s.State, Units: s.Units, Open: s.Open, Accepted: s.Accepted, Failed: s.Failed,
 		Reused: s.Of.selectedReused(), Retries: len(s.Runs.Runs) - 1, Partial: s.Of.Partial(),
 	}}
 }
@@ -90,7 +90,7 @@ func Merge(runs []gridclient.Status) gridclient.Status {
 		addRetry(&s, retry)
 	}
 	s.Open = min(s.Open, s.Units)
-	setCounts(&s, min(s.Accepted, s.Units-s.Open), s.Open, s.Conflict)
+	setCounts(&s, min(s.Accepted, s.Units-s.Open), s.Open)
 	if s.Open > 0 && held {
 		s.State = gridclient.StateHeld
 	}
@@ -108,9 +108,9 @@ func addRetry(s *gridclient.Status, retry gridclient.Status) {
 }
 
 // setCounts derives the state from counts. The remaining units have failed.
-func setCounts(s *gridclient.Status, accepted, open, conflict uint64) {
-	s.Accepted, s.Open, s.Conflict = accepted, open, min(conflict, s.Units-accepted-open)
-	s.Failed = s.Units - s.Accepted - s.Open - s.Conflict
+func setCounts(s *gridclient.Status, accepted, open uint64) {
+	s.Accepted, s.Open = accepted, open
+	s.Failed = s.Units - s.Accepted - s.Open
 	switch {
 	case s.Open > 0:
 		s.State = gridclient.StateRunning
@@ -138,7 +138,7 @@ func (s *Status) needsRecount() bool {
 func (s *Status) recount(ctx context.Context) {
 	counts := map[ledger.Status]uint64{}
 	if s.Of.EachUnit(ctx, func(_ uint64, u Unit) { counts[u.Status]++ }) == nil && counts[ledger.Open] == 0 {
-		setCounts(&s.Status, counts[ledger.Accepted], 0, counts[ledger.Conflict])
+		setCounts(&s.Status, counts[ledger.Accepted], 0)
 	}
 }
 

@@ -32,7 +32,7 @@ func TestASavedResultMustBeInTheIndex(t *testing.T) {
 	expect("another job's folder", put("foreign"), false)
 	expect("a truncated index", errors.Join(f.Save(), os.Truncate(filepath.Join(dir, indexFile), 20)), false)
 	row := f.Rows().At(0)
-	row.Status = ledger.Conflict
+	row.Status = ledger.Failed
 	f.Note(row)
 	expect("not accepted", f.Save(), false)
 	expect("listed again", errors.Join(put("own"), f.Save()), true)

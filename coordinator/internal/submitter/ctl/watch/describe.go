@@ -101,7 +101,7 @@ type combineView struct {
 
 type failureView struct {
 	Unit     uint64 `json:"unit"`
-	Status   string `json:"status"` // failed, conflict
+	Status   string `json:"status"` // always "failed"
 	Kind     string `json:"kind"`
 	Text     string `json:"text"`
 	Agent    string `json:"agent"`
@@ -138,7 +138,7 @@ func describeJob(ctx context.Context, s job.Status) *describeView {
 	if err := v.addInputs(ctx, j); err != nil {
 		v.Problems = append(v.Problems, fmt.Sprintf("cannot read the job's list of inputs: %v", err))
 	}
-	if s.Failed+s.Conflict == 0 {
+	if s.Failed == 0 {
 		return v
 	}
 	err := j.EachUnit(ctx, func(number uint64, u job.Unit) {
@@ -198,14 +198,13 @@ func (v *describeView) addInputs(ctx context.Context, j *job.Job) error {
 }
 
 func (v *describeView) addFailure(n uint64, u ledger.Unit) {
-	if u.Status != ledger.Failed && u.Status != ledger.Conflict || len(v.Failures) == console.MaxListed {
+	if u.Status != ledger.Failed || len(v.Failures) == console.MaxListed {
 		return
 	}
-	f := failureView{Unit: n, Status: u.Status.String(), Attempts: u.Attempts}
-	if u.Failure.Failed() {
-		f.Kind, f.Text, f.Agent = u.Failure.Kind.String(), u.Failure.Text, u.From.Author.String()
-	}
-	v.Failures = append(v.Failures, f)
+	v.Failures = append(v.Failures, failureView{
+		Unit: n, Status: u.Status.String(), Attempts: u.Attempts,
+		Kind: u.Failure.Kind.String(), Text: u.Failure.Text, Agent: u.From.Author.String(),
+	})
 }
 
 // parallelStewards bounds the stewards that describe asks at the same time.

@@ -18,7 +18,7 @@ func TestDescribeWithoutAnswers(t *testing.T) {
 		Manifest: manifestView{Shards: maxShards + 2, Bundle: 1},
 		Shards:   []shardView{{Shard: 0, Stewards: []stewardView{silent}}, {Shard: 1}},
 		Workers:  []workerView{{ID: jobs.KeyID{2}.String()}},
-		Failures: []failureView{{Unit: 3, Status: "conflict", Attempts: 2}},
+		Failures: []failureView{{Unit: 3, Status: "failed", Kind: "trap", Agent: jobs.KeyID{3}.String(), Attempts: 2}},
 	}
 	for name, test := range map[string]struct {
 		got, want [][]string
@@ -27,7 +27,7 @@ func TestDescribeWithoutAnswers(t *testing.T) {
 			{"0", "aabbccdd", "laptop", "no", "-", "-", "-"}, {"1", "none", "-", "-", "-", "-", "-"}, {"…", "64 shards more"},
 		}},
 		"workers":  {v.workerRows()[1:], [][]string{{"02000000", "-"}}},
-		"failures": {v.failureRows()[1:], [][]string{{"3", "conflict", "-", "2", "-", ""}}},
+		"failures": {v.failureRows()[1:], [][]string{{"3", "failed", "trap", "2", "03000000", ""}}},
 		"units":    {v.jobRows()[6:], [][]string{{"units", "5"}}},
 	} {
 		if !reflect.DeepEqual(test.got, test.want) {

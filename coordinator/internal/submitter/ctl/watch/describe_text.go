@@ -26,7 +26,7 @@ func (v *describeView) sections() []console.Section {
 		all = append(all, console.Section{Title: "Agents at work", Rows: v.workerRows()})
 	}
 	if len(v.Failures) > 0 {
-		all = append(all, console.Section{Title: fmt.Sprintf("Failures (%d of %d)", len(v.Failures), v.shown.Failed+v.shown.Conflict), Rows: v.failureRows()})
+		all = append(all, console.Section{Title: fmt.Sprintf("Failures (%d of %d)", len(v.Failures), v.shown.Failed), Rows: v.failureRows()})
 	}
 	return all
 }
@@ -82,7 +82,6 @@ func (v *describeView) progressText() string {
 	}
 	add(v.shown.Accepted, "accepted")
 	add(v.shown.Failed, "failed")
-	add(v.shown.Conflict, "in conflict")
 	add(v.shown.Open, "open")
 	if v.shown.Open > 0 {
 		add(v.shown.Lent, "of them lent")
@@ -125,11 +124,7 @@ func (v *describeView) workerRows() [][]string {
 func (v *describeView) failureRows() [][]string {
 	rows := [][]string{{"UNIT", "STATUS", "KIND", "ATTEMPTS", "AGENT", "TEXT"}}
 	for _, f := range v.Failures {
-		agent := "-"
-		if f.Agent != "" {
-			agent = f.Agent[:8]
-		}
-		rows = append(rows, []string{fmt.Sprint(f.Unit), f.Status, cmp.Or(f.Kind, "-"), fmt.Sprint(f.Attempts), agent, console.Brief(f.Text)})
+		rows = append(rows, []string{fmt.Sprint(f.Unit), f.Status, f.Kind, fmt.Sprint(f.Attempts), f.Agent[:8], console.Brief(f.Text)})
 	}
 	return rows
 }

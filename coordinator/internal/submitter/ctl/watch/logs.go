@@ -202,7 +202,7 @@ func printTry(ctx context.Context, g *gridclient.Client, u loggedUnit, t ledger.
 // failedUnit is a failed unit as -o json has it.
 type failedUnit struct {
 	Unit     uint64 `json:"unit"`
-	Status   string `json:"status"` // failed or conflict
+	Status   string `json:"status"` // always "failed"
 	Attempts uint32 `json:"attempts"`
 	Agent    string `json:"agent"` // of the last failure
 	Kind     string `json:"kind"`
@@ -213,17 +213,15 @@ type failedUnit struct {
 func failedLogs(ctx context.Context, con *console.Console, j *job.Job) error {
 	d, listed := console.Data{Rows: [][]string{{"UNIT", "STATUS", "ATTEMPTS", "AGENT", "REASON"}}}, []failedUnit{}
 	err := j.EachUnit(ctx, func(i uint64, u job.Unit) {
-		if u.Status != ledger.Failed && u.Status != ledger.Conflict {
+		if u.Status != ledger.Failed {
 			return
 		}
-		f := failedUnit{Unit: i, Status: u.Status.String(), Attempts: u.Attempts}
-		agent, reason := "-", "its outcomes differ"
-		if u.Failure.Failed() {
-			f.Agent, f.Kind, f.Reason = u.From.Author.String(), u.Failure.Kind.String(), u.Failure.Text
-			agent, reason = u.From.Author.Short(), console.Brief(u.Failure.String())
+		f := failedUnit{
+			Unit: i, Status: u.Status.String(), Attempts: u.Attempts,
+			Agent: u.From.Author.String(), Kind: u.Failure.Kind.String(), Reason: u.Failure.Text,
 		}
 		listed = append(listed, f)
-		d.Rows = append(d.Rows, []string{fmt.Sprint(i), f.Status, fmt.Sprint(f.Attempts), agent, reason})
+		d.Rows = append(d.Rows, []string{fmt.Sprint(i), f.Status, fmt.Sprint(f.Attempts), u.From.Author.Short(), console.Brief(u.Failure.String())})
 		d.Names = append(d.Names, fmt.Sprint(i))
 	})
 	if err != nil {

@@ -114,7 +114,7 @@ func noJobs(con *console.Console, g *gridclient.Client) {
 func statusData(con *console.Console, views []statusView) console.Data {
 	header := []string{
 		"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "CPU", "KEPT UNTIL",
-		"OPEN", "RUNNING", "CONFLICT", "DIFFERS", "STEWARDS", "CREATED", "SUBMITTER",
+		"OPEN", "RUNNING", "DIFFERS", "STEWARDS", "CREATED", "SUBMITTER",
 	}
 	columns, width := 8, console.ShortCommandWidth
 	if con.Format == console.FormatWide {
@@ -132,7 +132,7 @@ func statusRow(s gridclient.Status) []string {
 	return []string{
 		s.Job.Short(), s.Name, s.State, jobview.DoneText(s), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
 		cpuText(max(s.CPU, s.Spent)), keptText(s),
-		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Conflict), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), wording.Minute(s.Created), s.Submitter[:8],
+		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), wording.Minute(s.Created), s.Submitter[:8],
 	}
 }
 

@@ -21,7 +21,7 @@ type order struct {
 var orders = []order{
 	{"the busiest first", func(x, y gridclient.Status) int { return 0 }},
 	{"the newest first", func(x, y gridclient.Status) int { return y.Created.Compare(x.Created) }},
-	{"most failures first", func(x, y gridclient.Status) int { return cmp.Compare(y.Failed+y.Conflict, x.Failed+x.Conflict) }},
+	{"most failures first", func(x, y gridclient.Status) int { return cmp.Compare(y.Failed, x.Failed) }},
 	{"by name", func(x, y gridclient.Status) int { return strings.Compare(x.Name, y.Name) }},
 }
 
