@@ -14,6 +14,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // The rig's agent always uses 1 % of a core.
@@ -135,7 +136,7 @@ func TestObservationsOfTheSampleAreReportedOutsideTheOutcome(t *testing.T) {
 		})
 		r.pass(time.Minute)
 		got, outcomes := map[uint64]string{}, map[jobs.Digest]int{}
-		for _, id := range r.agent.Store.IDs(records.Scope{Shard: jobs.ShardID{Job: job.ID}, Reports: true}) {
+		for _, id := range testenv.Must(r.agent.Store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: job.ID}, Reports: true})) {
 			offer, err := r.agent.Store.Get(id)
 			r.agent.Must(err)
 			report, err := record.DecodeReport(offer.Envelope.Payload)

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/testenv"
 )
 
 func TestClock(t *testing.T) {
@@ -115,11 +116,11 @@ func TestAWrongClockDeletesNothing(t *testing.T) {
 		if _, err := n.Store.Job(job); jobs.KindOf(err) != jobs.NotFound || n.Store.Runnable(job) == nil {
 			t.Errorf("a job goes on that is past its time by the grid's clock: %v, %v", err, n.Store.Runnable(job))
 		}
-		if len(n.Store.IDs(records.Scope{})) != 1 {
+		if len(testenv.Must(n.Store.Query().IDs(records.Scope{}))) != 1 {
 			t.Error("a job was let go by a clock that is off")
 		}
 		ahead(0)
-		p.within(2*sweepEvery, "the job goes with the right clock", func() bool { return len(n.Store.IDs(records.Scope{})) == 0 })
+		p.within(2*sweepEvery, "the job goes with the right clock", func() bool { return len(testenv.Must(n.Store.Query().IDs(records.Scope{}))) == 0 })
 	})
 }
 

@@ -94,7 +94,9 @@ func (a *archivedPool) awaitReports(count int, on ...*Node) {
 	a.t.Helper()
 	a.within(4*archiveEvery, "the reports arrive", func() bool {
 		time.Sleep(10 * time.Second)
-		return !slices.ContainsFunc(on, func(n *Node) bool { return len(n.Store.IDs(records.Scope{Shard: a.shard, Reports: true})) != count })
+		return !slices.ContainsFunc(on, func(n *Node) bool {
+			return len(testenv.Must(n.Store.Query().IDs(records.Scope{Shard: a.shard, Reports: true}))) != count
+		})
 	})
 }
 
@@ -138,7 +140,7 @@ func TestReturningAgentFetchesTheTally(t *testing.T) {
 		time.Sleep(archiveEvery)
 		a.on(4)
 		a.within(archiveEvery, "the agent has caught up", func() bool {
-			return len(a.nodes[4].Store.Tally(a.shard.Job).GetShards()) == 2 && !a.nodes[4].MayLackArchivedJobs()
+			return len(testenv.Must(a.nodes[4].Store.Query().Tally(a.shard.Job)).GetShards()) == 2 && !a.nodes[4].MayLackArchivedJobs()
 		})
 	})
 }

@@ -245,7 +245,7 @@ func TestP6LostRecords(t *testing.T) {
 		again, err := p.open(1, state)
 		p.must(err)
 		defer again.Close()
-		if again.Store.Keeps(job) {
+		if testenv.Must(again.Store.Query().Keeps(job)) {
 			t.Fatal("the records are not lost")
 		}
 		if list := again.Blobs.List(); len(list) != 1 {
@@ -301,11 +301,11 @@ func TestBlobsStayWithRecords(t *testing.T) {
 		n, stop := p.serve(1, state)
 		defer stop()
 		time.Sleep(24 * time.Hour)
-		if !n.Store.Keeps(job) || len(n.Blobs.List()) != 1 {
+		if !testenv.Must(n.Store.Query().Keeps(job)) || len(n.Blobs.List()) != 1 {
 			t.Error("a job that this peer has seen expired for only a day is deleted")
 		}
 		time.Sleep(90 * time.Minute)
-		if n.Store.Keeps(job) || len(n.Blobs.List()) != 0 {
+		if testenv.Must(n.Store.Query().Keeps(job)) || len(n.Blobs.List()) != 0 {
 			t.Error("a job that ended days ago is not deleted")
 		}
 	})
@@ -343,8 +343,8 @@ func TestP5EndedBlobsGo(t *testing.T) {
 			t.Error("the blob went before the hour was over")
 		}
 		time.Sleep(20 * time.Minute)
-		if len(n.Blobs.List()) != 0 || !n.Store.Keeps(job) {
-			t.Errorf("%d blobs are left, the records are: %v", len(n.Blobs.List()), n.Store.Keeps(job))
+		if len(n.Blobs.List()) != 0 || !testenv.Must(n.Store.Query().Keeps(job)) {
+			t.Errorf("%d blobs are left, the records are: %v", len(n.Blobs.List()), testenv.Must(n.Store.Query().Keeps(job)))
 		}
 	})
 }
@@ -386,7 +386,7 @@ func TestRefusedForNowIsOfferedAgain(t *testing.T) {
 			t.Error("after a refusal for now it counts as given")
 		}
 		p.must(a.Blobs.Put(blobs.For(job), pack, bytes.NewReader([]byte("pack"))))
-		if !offers() || len(b.Store.IDs(records.Scope{Shard: shard, Reports: true})) != 1 || !b.Blobs.Holds(job, pack.Digest) {
+		if !offers() || len(testenv.Must(b.Store.Query().IDs(records.Scope{Shard: shard, Reports: true}))) != 1 || !b.Blobs.Holds(job, pack.Digest) {
 			t.Error("a report whose pack is here was not mended")
 		}
 		if kept, err := a.Store.Get(bare.Envelope.ID()); err != nil || len(kept.Receipts) != 1 {
@@ -415,7 +415,7 @@ func TestHungPeers(t *testing.T) {
 			a.woken(gossip.Wake{From: hung.ID, Job: jobs.JobID{9, byte(i / maxLearning)}})
 		}
 		a.woken(gossip.Wake{From: b.ID(), Job: job})
-		p.within(time.Second, "the job that b knows is here", func() bool { return a.Store.Keeps(job) })
+		p.within(time.Second, "the job that b knows is here", func() bool { return testenv.Must(a.Store.Query().Keeps(job)) })
 		s, all := newSpreader(a), errand{dir: records.Both}
 		busy := func(id jobs.AgentID) bool {
 			s.mu.Lock()
@@ -435,7 +435,7 @@ func TestHungPeers(t *testing.T) {
 		job, offer = p.job()
 		p.add(a, offer)
 		s.visit(p.t.Context(), map[peer.Member][]errand{hung: {all}, other: {all}})
-		p.within(time.Second, "the second visit brings b a new job", func() bool { return b.Store.Keeps(job) })
+		p.within(time.Second, "the second visit brings b a new job", func() bool { return testenv.Must(b.Store.Query().Keeps(job)) })
 		s.work.Wait()
 	})
 }

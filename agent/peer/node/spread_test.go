@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // TestP5Behind: a peer that wakes is behind until another has answered, not until it has called one. It does not wait for ever.
@@ -31,7 +32,7 @@ func TestP5Behind(t *testing.T) {
 		}
 		a.Woke()
 		p.within(time.Second, "it is answered", func() bool { return !a.Behind() })
-		if !a.Store.Keeps(job) {
+		if !testenv.Must(a.Store.Query().Keeps(job)) {
 			t.Error("it has not heard what it missed")
 		}
 
@@ -101,8 +102,8 @@ func TestStatementsAreRelayed(t *testing.T) {
 			o.add(o.nodes[0], signedBy(operator, record.TypeCancel, (&record.Cancel{Job: job}).Encode()))
 			time.Sleep(2 * offerWithin)
 			for i, n := range o.nodes {
-				if cancelled, _ := n.Store.Over(job); !cancelled {
-					o.t.Errorf("peer %d lacks the cancel", i)
+				if cancelled, _, err := n.Store.Query().Over(job); err != nil || !cancelled {
+					o.t.Errorf("peer %d lacks the cancel: %v", i, err)
 				}
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // refusal is an offer that a store must refuse, with words of the reason, and whether for good.
@@ -31,7 +32,7 @@ func (w *world) check(s *records.Store, scopes []records.Scope, all []refusal) {
 	w.t.Helper()
 	digests := func() (all []jobs.Digest) {
 		for _, scope := range scopes {
-			all = append(all, s.Digest(scope))
+			all = append(all, testenv.Must(s.Query().Digest(scope)))
 		}
 		return all
 	}
@@ -314,7 +315,7 @@ func TestExpiry(t *testing.T) {
 			t.Errorf("a job in its last second: %v", err)
 		}
 		at(time.Millisecond)
-		if _, err := s.Job(j.id); jobs.KindOf(err) != jobs.NotFound || len(s.Jobs(false)) > 0 {
+		if _, err := s.Job(j.id); jobs.KindOf(err) != jobs.NotFound || len(liveJobs(s)) > 0 {
 			t.Errorf("a job past its time is read: %v", err)
 		}
 		w.add(s, late.offer, j.offered(j.report()))

@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // A record is kept once, however often it comes: within a call, in a later one, at the same time from many.
@@ -48,10 +49,10 @@ func TestOfferedTwiceIsKeptOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := len(s.IDs(j.reports(0))); n != 2 {
+	if n := len(testenv.Must(s.Query().IDs(j.reports(0)))); n != 2 {
 		t.Errorf("two reports are kept as %d", n)
 	}
-	if n := len(s.IDs(records.Scope{})); n != 2 {
+	if n := len(testenv.Must(s.Query().IDs(records.Scope{}))); n != 2 {
 		t.Errorf("a manifest and a ruling are kept as %d", n)
 	}
 	if used, _ := s.Used(j.shard(0), w.agents[0].ID()); used != 2 {
@@ -132,7 +133,7 @@ func TestP11FloodOfOneAuthor(t *testing.T) {
 	if r := refused[0]; !r.Final {
 		t.Errorf("it is to be offered again: %+v", r)
 	}
-	if ids := s.IDs(j.reports(0)); !slices.Equal(ids, slices.SortedFunc(slices.Values(kept), jobs.Digest.Compare)) {
+	if ids := testenv.Must(s.Query().IDs(j.reports(0))); !slices.Equal(ids, slices.SortedFunc(slices.Values(kept), jobs.Digest.Compare)) {
 		t.Errorf("%d are kept, and others than was said", len(ids))
 	}
 	honest := j.offered(j.report(by(w.agents[1])))
@@ -167,15 +168,15 @@ func TestP11FloodOverTwoConnections(t *testing.T) {
 	if _, _, err := s.Add(t.Context(), flood[last+1:], false); err != nil {
 		t.Error(err)
 	}
-	kept := s.IDs(j.reports(0))
+	kept := testenv.Must(s.Query().IDs(j.reports(0)))
 	if len(kept) != last+1 {
 		t.Errorf("%d are kept, expected %d", len(kept), last+1)
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if s = w.open(o); !slices.Equal(s.IDs(j.reports(0)), kept) {
-		t.Errorf("%d are kept, after a restart %d", len(kept), len(s.IDs(j.reports(0))))
+	if s = w.open(o); !slices.Equal(testenv.Must(s.Query().IDs(j.reports(0))), kept) {
+		t.Errorf("%d are kept, after a restart %d", len(kept), len(testenv.Must(s.Query().IDs(j.reports(0)))))
 	}
 }
 
@@ -251,7 +252,7 @@ func TestFloodGoesOnAfterARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if kept := len(s.IDs(records.Scope{})) - 3; kept != 3 { // 1024 to spare and twice 512; each ruling takes 513
+	if kept := len(testenv.Must(s.Query().IDs(records.Scope{}))) - 3; kept != 3 { // 1024 to spare and twice 512; each ruling takes 513
 		t.Errorf("%d rulings on all units are kept", kept)
 	}
 }
@@ -278,7 +279,7 @@ func TestOperatorsCancelHasItsOwnRoom(t *testing.T) {
 	if used, n := s.Used(j.shard(0), w.operator.ID()); used != 1 || n != 3 {
 		t.Errorf("the operator's account has %d of %d accounts", used, n)
 	}
-	if open := s.Jobs(true); len(open) > 0 {
+	if open := s.RunnableJobs(); len(open) > 0 {
 		t.Errorf("the job may run again after a restart")
 	}
 	cancel, err := s.Get(j.cancel().Envelope.ID())
@@ -287,7 +288,7 @@ func TestOperatorsCancelHasItsOwnRoom(t *testing.T) {
 	}
 	other := w.store()
 	w.add(other, j.offer, cancel)
-	if len(other.Jobs(true)) > 0 {
+	if len(other.RunnableJobs()) > 0 {
 		t.Errorf("a peer that it was passed on to takes the job for alive")
 	}
 }
@@ -298,7 +299,7 @@ func TestNothingIsKeptWithoutTheDisk(t *testing.T) {
 	s := w.store()
 	j := w.job()
 	w.add(s, j.offer)
-	before := s.Digest(j.reports(0))
+	before := testenv.Must(s.Query().Digest(j.reports(0)))
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	report := j.offered(j.report())
@@ -311,7 +312,7 @@ func TestNothingIsKeptWithoutTheDisk(t *testing.T) {
 	if kept, _, err := s.Add(t.Context(), []records.Offer{report}, false); err == nil || len(kept) > 0 {
 		t.Errorf("kept %v after Close, %v", kept, err)
 	}
-	if used, n := s.Used(j.shard(0), w.agents[0].ID()); s.Digest(j.reports(0)) != before || used+uint64(n) > 0 {
+	if used, n := s.Used(j.shard(0), w.agents[0].ID()); testenv.Must(s.Query().Digest(j.reports(0))) != before || used+uint64(n) > 0 {
 		t.Errorf("%d units in %d accounts stay", used, n)
 	}
 	if err := s.Close(); err != nil {
@@ -402,7 +403,7 @@ func TestP11ReportsOfNoUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if kept, most := len(s.IDs(j.reports(0))), records.Spare+2*2*int(j.manifest.Units); kept != most {
+	if kept, most := len(testenv.Must(s.Query().IDs(j.reports(0)))), records.Spare+2*2*int(j.manifest.Units); kept != most {
 		t.Errorf("%d are kept, expected %d", kept, most)
 	}
 	w.add(s, j.offered(j.report(by(w.agents[1])))) // the room of others is theirs

@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -40,7 +41,7 @@ func TestReadingTheArchiveHoldsUpNoOtherJob(t *testing.T) {
 	q := s.Query()
 	j.units(s, 0)
 	w.must(cmp.Or(errorOf(s.Job(j.id)), errorOf(q.FamilyOf(j.id)), errorOf(q.NewestJobs(9)), errorOf(q.Digest(records.Scope{})), errorOf(q.Totals())))
-	if added := len(s.IDs(running.reports(0))); added != reads || reads < 10 {
+	if added := len(testenv.Must(s.Query().IDs(running.reports(0)))); added != reads || reads < 10 {
 		t.Errorf("%d reports were added during %d reads", added, reads)
 	}
 }
@@ -84,7 +85,7 @@ func TestAnArchivedJobOfSeveralShards(t *testing.T) {
 		t.Errorf("the summary has the stopped units %v, %v", job.StoppedUnits(), err)
 	}
 	for n, reports := range map[uint32]int{0: 2, 1: 0, 2: 1} {
-		if s.ShardTally(j.shard(n)).GetReports() != uint64(reports) || len(s.IDs(j.reports(n))) != reports || !reflect.DeepEqual(j.units(s, n), want[n]) {
+		if testenv.Must(s.Query().ShardTally(j.shard(n))).GetReports() != uint64(reports) || len(testenv.Must(s.Query().IDs(j.reports(n)))) != reports || !reflect.DeepEqual(j.units(s, n), want[n]) {
 			t.Errorf("shard %d has changed", n)
 		}
 	}
@@ -121,7 +122,7 @@ func TestAQuotaHoldsIfTheJobLeavesMemoryDuringAWrite(t *testing.T) {
 	w.add(s, j.archived()...)
 	w.must(writeLowest())
 	j.units(s, 0)
-	if kept := len(s.IDs(j.reports(0))); kept != len(flood)-1 {
+	if kept := len(testenv.Must(s.Query().IDs(j.reports(0)))); kept != len(flood)-1 {
 		t.Errorf("%d of %d reports are on disk", kept, len(flood))
 	}
 }

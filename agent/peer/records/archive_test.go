@@ -54,12 +54,14 @@ func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 	w.add(s, j.offer, j.offered(j.report()), j.seal(), w.signed(record.TypeFetched, fetched.Encode(), w.submitter))
 	view := func() []any {
 		job, err := s.Job(j.id)
-		cancelled, sealed := s.Over(j.id)
+		q := s.Query()
+		cancelled, sealed, overErr := q.Over(j.id)
+		w.must(overErr)
 		seal, sealErr := s.Get(j.seal().Envelope.ID())
 		return []any{
-			job, err, cancelled, sealed, seal, sealErr, s.Jobs(false), s.FamilyOf(j.id), s.WithIDPrefix(j.id.String()[:9]), jobs.KindOf(s.Runnable(j.id)),
-			s.Fetched(j.id, fetched.Packs[0]),
-			s.Keeps(j.id), s.IsEmpty(), s.Totals().ByShare, s.Digest(j.reports(0)), j.units(s, 0),
+			job, err, cancelled, sealed, seal, sealErr, liveJobs(s), jobs.KindOf(s.Runnable(j.id)), j.units(s, 0),
+			testenv.Must(q.FamilyOf(j.id)), testenv.Must(q.WithIDPrefix(j.id.String()[:9])), testenv.Must(q.Fetched(j.id, fetched.Packs[0])),
+			testenv.Must(q.Keeps(j.id)), testenv.Must(q.IsEmpty()), testenv.Must(q.Totals()).ByShare, testenv.Must(q.Digest(j.reports(0))),
 		}
 	}
 	want := view()
@@ -71,7 +73,7 @@ func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 		if got := view(); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\ngot  %v\nwant %v", step, got, want)
 		}
-		if n := len(s.OwnShards()) + len(s.IDs(unarchived)) + len(s.UnarchivedJobs()); n > 0 {
+		if n := len(s.OwnShards()) + len(testenv.Must(s.Query().IDs(unarchived))) + len(s.UnarchivedJobs()); n > 0 {
 			t.Errorf("%s: a read has brought the job back into the syncs", step)
 		}
 		if _, err := s.Trim(); err != nil || s.InMemory() == 0 {
@@ -132,14 +134,14 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	s, j := w.open(o), w.job()
 	retry := w.job(func(m *manifest.Manifest) { *m = *m.RerunOf(j.id, []uint64{1}) })
 	w.add(s, slices.Concat(j.archived(), retry.archived(), []records.Offer{j.offered(j.report())})...)
-	if list := []jobs.JobID{j.id, {1}}; len(s.WithDeletableBlobs(list, now.Add(59*time.Minute))) != 0 || len(s.WithDeletableBlobs(list, now.Add(61*time.Minute))) != 1 {
+	if list := []jobs.JobID{j.id, {1}}; len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(59*time.Minute)))) != 0 || len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(61*time.Minute)))) != 1 {
 		t.Error("expected the blobs to stay for an hour")
 	}
 	sweep := func(passed time.Duration, live, deleted int) {
 		t.Helper()
 		now = now.Add(passed)
-		if _, free, err := s.Sweep(now); err != nil || len(free) != deleted || len(s.Jobs(false)) != live || s.Totals().Jobs != live {
-			t.Fatalf("%d jobs are live and %d deleted, %v", s.Totals().Jobs, len(free), err)
+		if _, free, err := s.Sweep(now); err != nil || len(free) != deleted || len(liveJobs(s)) != live || testenv.Must(s.Query().Totals()).Jobs != live {
+			t.Fatalf("%d jobs are live and %d deleted, %v", testenv.Must(s.Query().Totals()).Jobs, len(free), err)
 		}
 	}
 	const year = 365 * 24 * time.Hour
@@ -151,7 +153,7 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	s.Confirm(now)
 	sweep(records.KeepEnded-2*time.Hour, 0, 0)
 	sweep(2*time.Hour, 0, 2)
-	if n, err := s.OnDisk(); err != nil || n > 0 || !s.IsEmpty() {
+	if n, err := s.OnDisk(); err != nil || n > 0 || !testenv.Must(s.Query().IsEmpty()) {
 		t.Errorf("%d entries are left, %v", n, err)
 	}
 }
@@ -195,7 +197,7 @@ func TestListingsDoNotDependOnTheArchive(t *testing.T) {
 					t.Errorf("%v: %d records, expected %d", filter, len(got), len(want))
 				}
 			}
-			all := plain.s.IDs(records.Scope{})
+			all := testenv.Must(plain.s.Query().IDs(records.Scope{}))
 			if got, want := archiving.pulled(who, records.Scope{}, all...), plain.pulled(who, records.Scope{}); got != want {
 				t.Errorf("pulled %d records, expected %d", got, want)
 			}
@@ -229,8 +231,8 @@ func TestI10SyncEndsJobsThatEitherSideHasArchived(t *testing.T) {
 		n.add(p.b, append(second.archived(), first.offer)...)
 		p.sync(unarchived, records.Both)
 		for _, s := range []*records.Store{p.a, p.b} {
-			if len(s.Jobs(true)) > 0 || len(s.UnarchivedJobs()) > 0 {
-				t.Errorf("%d jobs are runnable, and %d not archived", len(s.Jobs(true)), len(s.UnarchivedJobs()))
+			if len(s.RunnableJobs()) > 0 || len(s.UnarchivedJobs()) > 0 {
+				t.Errorf("%d jobs are runnable, and %d not archived", len(s.RunnableJobs()), len(s.UnarchivedJobs()))
 			}
 		}
 	})
@@ -240,7 +242,7 @@ func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		p, o, changes := n.pair(), n.options(), 0
 		o.OnChange = func(records.Change) {
-			if changes++; len(p.a.Jobs(true)) > 0 {
+			if changes++; len(p.a.RunnableJobs()) > 0 {
 				t.Error("a job is runnable")
 			}
 		}
@@ -256,8 +258,8 @@ func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
 			n.add(p.b, offers...)
 			changes = 0
 			n.must(p.a.SyncArchive(t.Context(), p.conn))
-			if changes != want || !reflect.DeepEqual(p.a.Totals(), p.b.Totals()) {
-				t.Errorf("%d changes, expected %d; the totals are %v and %v", changes, want, p.a.Totals(), p.b.Totals())
+			if changes != want || !reflect.DeepEqual(testenv.Must(p.a.Query().Totals()), testenv.Must(p.b.Query().Totals())) {
+				t.Errorf("%d changes, expected %d; the totals are %v and %v", changes, want, testenv.Must(p.a.Query().Totals()), testenv.Must(p.b.Query().Totals()))
 			}
 		}
 		step(records.ArchivePage+50, offers...)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/jobs/testenv"
 )
 
 func TestI9DeletionWaitsForADayOfRunningTime(t *testing.T) {
@@ -41,8 +42,8 @@ func TestI9DeletionWaitsForADayOfRunningTime(t *testing.T) {
 					w.must(s.Close())
 					s = w.open(o)
 				}
-				if s.Keeps(open.id) == test.isDeleted || s.Keeps(archived.id) == test.isDeleted {
-					t.Errorf("the open job is kept: %t; the archived one: %t", s.Keeps(open.id), s.Keeps(archived.id))
+				if testenv.Must(s.Query().Keeps(open.id)) == test.isDeleted || testenv.Must(s.Query().Keeps(archived.id)) == test.isDeleted {
+					t.Errorf("the open job is kept: %t; the archived one: %t", testenv.Must(s.Query().Keeps(open.id)), testenv.Must(s.Query().Keeps(archived.id)))
 				}
 				if want := ahead > 0 && !test.isDeleted; s.MayReturn(open.id) != want || s.MayReturn(archived.id) {
 					t.Errorf("the open job may return: %t; the archived one: %t", s.MayReturn(open.id), s.MayReturn(archived.id))

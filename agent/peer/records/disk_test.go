@@ -19,6 +19,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // shown is all that a store shows of a job.
@@ -31,8 +32,8 @@ type shown struct {
 
 func (j *theJob) shown(s *records.Store) shown {
 	j.t.Helper()
-	v := shown{common: s.IDs(records.Scope{}), reports: s.IDs(j.reports(0)), units: j.units(s, 0)}
-	v.digests = [2]jobs.Digest{s.Digest(records.Scope{}), s.Digest(j.reports(0))}
+	v := shown{common: testenv.Must(s.Query().IDs(records.Scope{})), reports: testenv.Must(s.Query().IDs(j.reports(0))), units: j.units(s, 0)}
+	v.digests = [2]jobs.Digest{testenv.Must(s.Query().Digest(records.Scope{})), testenv.Must(s.Query().Digest(j.reports(0)))}
 	for _, id := range slices.Concat(v.common, v.reports) {
 		o, err := s.Get(id)
 		if err != nil {
@@ -286,12 +287,14 @@ func TestWrongClock(t *testing.T) {
 		stays := w.job()
 		w.add(s, j.offer, stays.offer, j.offered(j.report()), stays.offered(stays.report()), j.seal())
 		want := j.shown(s)
-		shown := func() int { return len(s.IDs(j.reports(0))) + len(s.IDs(records.Scope{})) }
+		shown := func() int {
+			return len(testenv.Must(s.Query().IDs(j.reports(0)))) + len(testenv.Must(s.Query().IDs(records.Scope{})))
+		}
 		ahead := j.manifest.Expires.Add(ledger.Skew + time.Second)
 		if ended, deleted, err := s.Sweep(ahead); err != nil || len(ended) != 1 || len(deleted) != 0 || shown() != 1 {
 			t.Errorf("with a clock ahead: ended %v, deleted %v, %v, %d records shown", ended, deleted, err, shown())
 		}
-		if !s.Keeps(j.id) {
+		if !testenv.Must(s.Query().Keeps(j.id)) {
 			t.Error("the job that ended is not kept")
 		}
 		if _, _, err := s.Sweep(time.Now()); err != nil || !reflect.DeepEqual(j.shown(s), want) {
@@ -312,12 +315,12 @@ func TestWrongClock(t *testing.T) {
 			t.Errorf("%d records are shown ten minutes after the expiry, expected 4", shown())
 		}
 		time.Sleep(time.Second)
-		if restart(); shown() != 1 || !s.Keeps(j.id) {
+		if restart(); shown() != 1 || !testenv.Must(s.Query().Keeps(j.id)) {
 			t.Errorf("%d records are shown later, expected 1", shown())
 		}
 		time.Sleep(2 * records.KeepEnded)
 		restart()
-		if ended, deleted, err := s.Sweep(time.Now()); err != nil || len(ended)+len(deleted) > 0 || !s.Keeps(j.id) {
+		if ended, deleted, err := s.Sweep(time.Now()); err != nil || len(ended)+len(deleted) > 0 || !testenv.Must(s.Query().Keeps(j.id)) {
 			t.Errorf("right after the start: ended %v, deleted %v, %v", ended, deleted, err)
 		}
 		if _, _, err := s.Sweep(j.manifest.Expires); err != nil || shown() != 4 {
@@ -378,13 +381,13 @@ func TestSweep(t *testing.T) {
 		s.Confirm(j.manifest.Expires.Add(time.Hour))
 		sweep(records.KeepEnded, nil, nil)
 		sweep(records.KeepEnded+1, nil, this)
-		if s.Keeps(j.id) || !s.Keeps(stays.id) {
+		if testenv.Must(s.Query().Keeps(j.id)) || !testenv.Must(s.Query().Keeps(stays.id)) {
 			t.Error("the wrong job is kept")
 		}
 		onlyOf(t, s, stays)
 		left := func() {
 			t.Helper()
-			if n := len(s.IDs(records.Scope{})); n != 2 || s.Digest(j.reports(0)) != jobs.DigestOf(nil) {
+			if n := len(testenv.Must(s.Query().IDs(records.Scope{}))); n != 2 || testenv.Must(s.Query().Digest(j.reports(0))) != jobs.DigestOf(nil) {
 				t.Errorf("%d records of all jobs are left, expected 2", n)
 			}
 			if got := stays.units(s, 0); !reflect.DeepEqual(got, want) {
@@ -430,7 +433,7 @@ func TestP5SweepOfEndedJobs(t *testing.T) {
 		time.Sleep(time.Second)
 		expect("an hour later", sealed.id)
 		expect("once only")
-		if n := len(s.IDs(records.Scope{})) + len(s.IDs(sealed.reports(0))); n != 7 {
+		if n := len(testenv.Must(s.Query().IDs(records.Scope{}))) + len(testenv.Must(s.Query().IDs(sealed.reports(0)))); n != 7 {
 			t.Errorf("%d records are left, expected 7", n)
 		}
 		if err := s.Close(); err != nil {
@@ -477,16 +480,16 @@ func TestJobs(t *testing.T) {
 	older := w.job(func(m *manifest.Manifest) { m.Created = m.Created.Add(-time.Hour) })
 	cancelled, sealed, newest := w.job(), w.job(), w.job(func(m *manifest.Manifest) { m.Created = m.Created.Add(time.Second) })
 	w.add(s, newest.offer, cancelled.offer, sealed.offer, older.offer, cancelled.cancel(), sealed.seal())
-	ids := func(runnable bool) (ids []jobs.JobID) {
-		for _, j := range s.Jobs(runnable) {
+	ids := func(list []records.Job) (ids []jobs.JobID) {
+		for _, j := range list {
 			ids = append(ids, j.ID)
 		}
 		return ids
 	}
-	if got := ids(true); !slices.Equal(got, []jobs.JobID{older.id, newest.id}) {
+	if got := ids(s.RunnableJobs()); !slices.Equal(got, []jobs.JobID{older.id, newest.id}) {
 		t.Errorf("runnable jobs are %v", got)
 	}
-	if got := ids(false); len(got) != 4 || got[0] != older.id || got[3] != newest.id {
+	if got := ids(liveJobs(s)); len(got) != 4 || got[0] != older.id || got[3] != newest.id {
 		t.Errorf("live jobs are %v", got)
 	}
 }

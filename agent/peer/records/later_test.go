@@ -14,6 +14,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // typeLater is a record type of a version to come.
@@ -35,17 +36,17 @@ func TestI22UnknownTypesSurvive(t *testing.T) {
 	j := w.job()
 	said := j.later("what old peers cannot read", w.operator)
 	w.add(old, said, j.offer, j.offered(j.report()))
-	before := old.Digest(records.Scope{})
+	before := testenv.Must(old.Query().Digest(records.Scope{}))
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
 	old = w.open(o)
-	if old.Digest(records.Scope{}) != before {
+	if testenv.Must(old.Query().Digest(records.Scope{})) != before {
 		t.Error("it is another after a restart")
 	}
 	young := w.store()
 	var all []records.Offer
-	for _, id := range old.IDs(records.Scope{}) {
+	for _, id := range testenv.Must(old.Query().IDs(records.Scope{})) {
 		offer, err := old.Get(id)
 		if err != nil {
 			t.Fatal(err)
@@ -79,10 +80,10 @@ func TestWhatIsKnownLaterIsLookedAt(t *testing.T) {
 	records.KeepAsLater(t, o.Path, bad.id, bad.cancelBy(w.agents[0]))
 	for range 2 { // the second start finds it twice
 		s = w.open(o)
-		if cancelled, _ := s.Over(good.id); !cancelled {
+		if !isCancelled(s, good.id) {
 			t.Error("an operator's cancel does not count")
 		}
-		if cancelled, _ := s.Over(bad.id); cancelled {
+		if isCancelled(s, bad.id) {
 			t.Error("an agent's cancel counts")
 		}
 		if used, _ := s.Used(good.shard(0), w.operator.ID()); used != 1 {
@@ -149,7 +150,7 @@ func TestP11UnknownTypesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kept := len(s.IDs(records.Scope{})) - 1
+	kept := len(testenv.Must(s.Query().IDs(records.Scope{}))) - 1
 	if used, _ := s.UsedLater(j.id, w.agents[0].ID()); used > records.Spare || kept > records.Spare || kept == 0 {
 		t.Errorf("%d records are kept, which count %d, of at most %d", kept, used, records.Spare)
 	}
@@ -160,7 +161,7 @@ func TestP11UnknownTypesAreBounded(t *testing.T) {
 	if used, _ := s.Used(j.shard(0), w.agents[0].ID()); used != 1 {
 		t.Errorf("the report counts %d", used)
 	}
-	if n := jobs.Digest(j.id); !slices.Contains(s.IDs(records.Scope{}), n) {
+	if n := jobs.Digest(j.id); !slices.Contains(testenv.Must(s.Query().IDs(records.Scope{})), n) {
 		t.Error("the manifest is gone")
 	}
 }

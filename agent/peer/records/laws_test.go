@@ -14,6 +14,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // drawRecords draws what may be said of a job by failing and disagreeing agents and its submitter.
@@ -88,9 +89,9 @@ func (j *theJob) view(t *rapid.T, s *records.Store) (view []any) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		view = append(view, s.Digest(j.reports(n)), s.IDs(j.reports(n)))
+		view = append(view, testenv.Must(s.Query().Digest(j.reports(n))), testenv.Must(s.Query().IDs(j.reports(n))))
 	}
-	return append(view, s.Digest(records.Scope{}), s.IDs(records.Scope{}), len(s.Jobs(true)), len(s.Jobs(false)))
+	return append(view, testenv.Must(s.Query().Digest(records.Scope{})), testenv.Must(s.Query().IDs(records.Scope{})), len(s.RunnableJobs()), len(liveJobs(s)))
 }
 
 // noDeadline hides a test's deadline from rapid: it may not be asked for in virtual time.

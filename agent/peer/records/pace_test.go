@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -73,7 +74,7 @@ func TestSyncKeepsTheLimit(t *testing.T) {
 				want = 0
 			}
 			_, err := caller.Sync(ctx, n.dial(n.agents[3], n.serve("10.0.0.1", n.agents[0], records.NewService(server))), j.reports(0), records.Both)
-			took, got := time.Since(began), len(to.IDs(j.reports(0)))
+			took, got := time.Since(began), len(testenv.Must(to.Query().IDs(j.reports(0))))
 			if err != nil || got != len(reports) || (took-want).Abs() > want/10+50*time.Millisecond {
 				t.Errorf("%s: %d reports in %s, expected %s: %v", name, got, took, want, err)
 			}
@@ -116,7 +117,7 @@ func TestLimitedPullsAreSteady(t *testing.T) {
 			n.add(s, j.cancel())
 			other, asked := n.store(), time.Now()
 			_, err := other.Sync(t.Context(), conn, records.Scope{}, records.Both)
-			if cancelled, _ := other.Over(j.id); err != nil || !cancelled || time.Since(asked) > 50*time.Millisecond {
+			if cancelled := isCancelled(other, j.id); err != nil || !cancelled || time.Since(asked) > 50*time.Millisecond {
 				t.Errorf("cancelled after %s: %t, %v", time.Since(asked), cancelled, err)
 			}
 			if all.Wait(); time.Since(began) < clients*each*8/10 {
@@ -151,7 +152,7 @@ func TestLongListOfJobsKeepsTheLimit(t *testing.T) {
 		for range 100 {
 			n.add(s, n.job().offer)
 		}
-		r, ids := &readable{network: n, to: n.serve("10.0.0.1", n.agents[3], records.NewService(s))}, s.IDs(records.Scope{})
+		r, ids := &readable{network: n, to: n.serve("10.0.0.1", n.agents[3], records.NewService(s))}, testenv.Must(s.Query().IDs(records.Scope{}))
 		for count, waits := range map[int]bool{10: false, 100: true} {
 			began := time.Now()
 			if got := r.pulled(n.submitter, records.Scope{}, ids[:count]...); got != count || (time.Since(began) > time.Second) != waits {

@@ -19,6 +19,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -168,8 +169,8 @@ func TestAReportThatHasDisappearedCanBeAddedAgain(t *testing.T) {
 	want, k := j.units(s, 0), stored.ReportKey(j.shard(0), report.Envelope.ID())
 	trimIdle(t, s)
 	w.must(s.UpdateBucket(stored.BucketRecords, func(b *bbolt.Bucket) error { return b.Delete(k[:]) }))
-	if err := s.WithLedger(j.shard(0), func(*ledger.Ledger) {}); !errors.Is(err, records.ErrRead) || s.Damage() != nil || len(s.IDs(j.reports(0))) > 0 {
-		t.Errorf("%v, with the reports %v", err, s.IDs(j.reports(0)))
+	if err := s.WithLedger(j.shard(0), func(*ledger.Ledger) {}); !errors.Is(err, records.ErrRead) || s.Damage() != nil || len(testenv.Must(s.Query().IDs(j.reports(0)))) > 0 {
+		t.Errorf("%v, with the reports %v", err, testenv.Must(s.Query().IDs(j.reports(0))))
 	}
 	w.add(s, report)
 	if used, _ := s.Used(j.shard(0), w.agents[0].ID()); used != 1 || !reflect.DeepEqual(j.units(s, 0), want) {
@@ -185,7 +186,7 @@ func TestAJobReturnsFromAWrongClockDespiteAReadError(t *testing.T) {
 	failEachRead(t, "Sweep", s, func() error {
 		return cmp.Or(errorOf(s.Sweep(j.manifest.Expires.Add(time.Hour))), errorOf(s.Sweep(time.Now())))
 	}, func() {
-		if !s.Keeps(j.id) || s.Runnable(j.id) == nil || errorOf(s.Sweep(time.Now())) != nil || !reflect.DeepEqual(j.shown(s), want) {
+		if !testenv.Must(s.Query().Keeps(j.id)) || s.Runnable(j.id) == nil || errorOf(s.Sweep(time.Now())) != nil || !reflect.DeepEqual(j.shown(s), want) {
 			t.Error("the job has changed")
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func (w *world) revoked(who ...*identity.Identity) identity.Revocations {
@@ -86,7 +87,7 @@ func TestP5RevokedEndsJobs(t *testing.T) {
 		s.Revoke(w.revoked(w.rival, who))
 		w.add(s, later.offer)
 		for _, id := range []jobs.JobID{j.id, later.id} {
-			if cancelled, _ := s.Over(id); !cancelled || jobs.KindOf(s.Runnable(id)) != jobs.Expired || len(s.Jobs(true)) != 0 {
+			if !isCancelled(s, id) || jobs.KindOf(s.Runnable(id)) != jobs.Expired || len(s.RunnableJobs()) != 0 {
 				t.Errorf("%s is revoked: %v", name, s.Runnable(id))
 			}
 		}
@@ -127,14 +128,14 @@ func TestP2CancelBeforeItsRevocation(t *testing.T) {
 	expect := func(s *records.Store) {
 		t.Helper()
 		for job, cancelled := range map[*theJob]bool{before: true, after: false, both: true} {
-			if got, _ := s.Over(job.id); got != cancelled {
+			if got := isCancelled(s, job.id); got != cancelled {
 				t.Errorf("job %s is cancelled: %v", job.id.Short(), got)
 			}
 		}
 		if u := after.units(s, 0)[0]; u.Status != ledger.Accepted {
 			t.Errorf("a unit is %s", u.Status)
 		}
-		if s.Digest(records.Scope{}) != other.Digest(records.Scope{}) {
+		if testenv.Must(s.Query().Digest(records.Scope{})) != testenv.Must(other.Query().Digest(records.Scope{})) {
 			t.Error("it has other records than who heard of the revocation first")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // TestP4FloodsAreForgottenAlike: authors who told two peers different things, up to their bounds, keep them from agreeing
@@ -48,8 +49,8 @@ func TestP4FloodsAreForgottenAlike(t *testing.T) {
 		pushes := p.calls.Load()
 		for _, scope := range scopes {
 			p.sync(scope, records.Both)
-			if p.a.Digest(scope) != p.b.Digest(scope) {
-				t.Errorf("they have different records still: %d and %d", len(p.a.IDs(scope)), len(p.b.IDs(scope)))
+			if testenv.Must(p.a.Query().Digest(scope)) != testenv.Must(p.b.Query().Digest(scope)) {
+				t.Errorf("they have different records still: %d and %d", len(testenv.Must(p.a.Query().IDs(scope))), len(testenv.Must(p.b.Query().IDs(scope))))
 			}
 		}
 		if p.calls.Load() != pushes {
@@ -64,8 +65,8 @@ func TestP4FloodsAreForgottenAlike(t *testing.T) {
 		}
 		again := p.open(o)
 		for _, scope := range scopes {
-			if again.Digest(scope) != p.a.Digest(scope) {
-				t.Errorf("after a restart there are %d records, before %d", len(again.IDs(scope)), len(p.a.IDs(scope)))
+			if testenv.Must(again.Query().Digest(scope)) != testenv.Must(p.a.Query().Digest(scope)) {
+				t.Errorf("after a restart there are %d records, before %d", len(testenv.Must(again.Query().IDs(scope))), len(testenv.Must(p.a.Query().IDs(scope))))
 			}
 		}
 		if got := j.units(again, 0); !reflect.DeepEqual(shown, got) {
@@ -85,14 +86,14 @@ func TestJournalIsNotDisplaced(t *testing.T) {
 		said = append(said, j.bare(j.report(by(w.agents[3]))))
 	}
 	w.add(s, said...)
-	before := s.Digest(j.reports(0))
+	before := testenv.Must(s.Query().Digest(j.reports(0)))
 	for range 20 {
 		_, refused, err := s.Add(t.Context(), []records.Offer{j.bare(j.report(by(w.agents[3])))}, false)
 		if err != nil || len(refused) != 1 {
 			t.Fatalf("refused %v, %v", refused, err)
 		}
 	}
-	if s.Digest(j.reports(0)) != before {
+	if testenv.Must(s.Query().Digest(j.reports(0))) != before {
 		t.Error("its journal has changed")
 	}
 }
@@ -114,7 +115,7 @@ func TestBoundHoldsAfterACrash(t *testing.T) {
 	records.KeepAsLater(t, o.Path, j.id, j.later("one more", w.agents[0]))
 	for range 2 {
 		s = w.open(o)
-		if n := len(s.IDs(records.Scope{})); n != 1+records.SpareLater {
+		if n := len(testenv.Must(s.Query().IDs(records.Scope{}))); n != 1+records.SpareLater {
 			t.Errorf("%d records are kept, expected the manifest and %d", n, records.SpareLater)
 		}
 		if err := s.Close(); err != nil {

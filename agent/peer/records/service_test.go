@@ -11,6 +11,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -71,8 +72,8 @@ func TestWhoMayRead(t *testing.T) {
 			{"a submitter, another's job by ID", n.submitter, records.Scope{}, []jobs.Digest{jobs.Digest(r.foreign.id)}, 0},
 			{"a submitter, its shard", n.submitter, mine, nil, 1},
 			{"a submitter, another's shard", n.submitter, others, nil, 0},
-			{"a submitter, another's report by ID", n.submitter, others, r.s.IDs(others), 0},
-			{"an agent, an ID that is not in the scope", n.agents[0], mine, r.s.IDs(others), 0},
+			{"a submitter, another's report by ID", n.submitter, others, testenv.Must(r.s.Query().IDs(others)), 0},
+			{"an agent, an ID that is not in the scope", n.agents[0], mine, testenv.Must(r.s.Query().IDs(others)), 0},
 		} {
 			if got := r.pulled(c.id, c.scope, c.ids...); got != c.want {
 				t.Errorf("%s: got %d records, expected %d", c.name, got, c.want)
@@ -140,7 +141,7 @@ func TestP10WhoMayPush(t *testing.T) {
 				t.Errorf("%s: %s, expected %s: %v, %v", c.name, got, c.want, reply, err)
 			}
 		}
-		if open := r.s.Jobs(true); len(open) > 0 {
+		if open := r.s.RunnableJobs(); len(open) > 0 {
 			t.Errorf("%d jobs may run after both were cancelled", len(open))
 		}
 	})
@@ -215,7 +216,7 @@ func TestMalformedAnswers(t *testing.T) {
 		n.add(s, j.offer)
 		bad := &rogue{sync: &gridv1.SyncReply{}, pull: &gridv1.PullReply{Records: []*gridv1.Record{{}}}}
 		conn := n.dial(n.agents[0], n.serve("10.0.0.2", n.agents[1], bad))
-		before := s.Digest(records.Scope{})
+		before := testenv.Must(s.Query().Digest(records.Scope{}))
 		tell := func(name string, want jobs.ErrorKind, ids ...[]byte) {
 			t.Helper()
 			bad.sync.Ids = ids
@@ -229,7 +230,7 @@ func TestMalformedAnswers(t *testing.T) {
 		tell("a malformed ID", jobs.Invalid, j.id[:], []byte("short"))
 		tell("a malformed record", jobs.Invalid, j.id[:], make([]byte, 32))
 		bad.pull.Records = []*gridv1.Record{records.OfferToProto(forge(n.job().offer, n.submitter.Key))}
-		if _, err := s.Sync(t.Context(), conn, records.Scope{}, records.Both); err != nil || s.Digest(records.Scope{}) != before {
+		if _, err := s.Sync(t.Context(), conn, records.Scope{}, records.Both); err != nil || testenv.Must(s.Query().Digest(records.Scope{})) != before {
 			t.Errorf("a forged record: %v", err)
 		}
 	})

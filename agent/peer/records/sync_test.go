@@ -20,6 +20,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -50,7 +51,7 @@ func TestP5CancelBeforeItsManifest(t *testing.T) {
 		if _, err := late.Sync(t.Context(), conn, records.Scope{}, records.Both); err != nil {
 			t.Fatal(err)
 		}
-		if late.Digest(records.Scope{}) != knows.Digest(records.Scope{}) || late.Runnable(j.id) == nil || len(late.Jobs(false)) != 1 {
+		if testenv.Must(late.Query().Digest(records.Scope{})) != testenv.Must(knows.Query().Digest(records.Scope{})) || late.Runnable(j.id) == nil || len(liveJobs(late)) != 1 {
 			t.Errorf("after a comparison the job may run: %v", late.Runnable(j.id))
 		}
 	})
@@ -137,7 +138,7 @@ func (p *pair) sync(scope records.Scope, dir records.Direction) {
 
 func (p *pair) counts(scope records.Scope, a, b int) {
 	p.t.Helper()
-	if na, nb := len(p.a.IDs(scope)), len(p.b.IDs(scope)); na != a || nb != b {
+	if na, nb := len(testenv.Must(p.a.Query().IDs(scope))), len(testenv.Must(p.b.Query().IDs(scope))); na != a || nb != b {
 		p.t.Errorf("one has %d and the other %d records, expected %d and %d", na, nb, a, b)
 	}
 }
@@ -162,7 +163,7 @@ func TestSync(t *testing.T) {
 		p.counts(j.reports(0), 2, 3)
 		p.sync(j.reports(0), records.Both)
 		p.counts(j.reports(0), 3, 3)
-		if p.a.Digest(j.reports(0)) != p.b.Digest(j.reports(0)) || p.a.Digest(records.Scope{}) != p.b.Digest(records.Scope{}) {
+		if testenv.Must(p.a.Query().Digest(j.reports(0))) != testenv.Must(p.b.Query().Digest(j.reports(0))) || testenv.Must(p.a.Query().Digest(records.Scope{})) != testenv.Must(p.b.Query().Digest(records.Scope{})) {
 			t.Error("after they were compared both ways their digests differ")
 		}
 	})
@@ -202,7 +203,7 @@ func TestOfferIsAnsweredBriefly(t *testing.T) {
 		if refused, err := author.Sync(t.Context(), conn, j.reports(0), records.Offering); err != nil || len(refused) > 0 {
 			t.Fatalf("refused %v, %v", refused, err)
 		}
-		if has := len(steward.IDs(j.reports(0))); has != 20 || len(author.IDs(j.reports(0))) != 2 {
+		if has := len(testenv.Must(steward.Query().IDs(j.reports(0)))); has != 20 || len(testenv.Must(author.Query().IDs(j.reports(0)))) != 2 {
 			t.Errorf("the steward has %d reports, expected 20, and the author took some", has)
 		}
 		if ids := service.ids.Load(); ids != 1 {
@@ -252,7 +253,7 @@ func TestSyncOfThousands(t *testing.T) {
 		p.add(p.b, theirs...)
 		p.sync(j.reports(0), records.Both)
 		p.counts(j.reports(0), 2100, 2100)
-		if p.a.Digest(j.reports(0)) != p.b.Digest(j.reports(0)) {
+		if testenv.Must(p.a.Query().Digest(j.reports(0))) != testenv.Must(p.b.Query().Digest(j.reports(0))) {
 			t.Error("digests differ")
 		}
 		if calls, bytes := p.calls.Load(), p.bytes.Load(); calls < 2 || bytes/calls > 2<<20 {

@@ -3,6 +3,7 @@ package records_test
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // world is a grid of four agents, a coordinator, two submitters and an operator. In virtual time, make it in the bubble.
@@ -227,4 +229,12 @@ func (j *theJob) units(s *records.Store, shard uint32) []ledger.Unit {
 		j.t.Fatal(err)
 	}
 	return units
+}
+
+// liveJobs returns all jobs that have not expired, oldest first.
+func liveJobs(s *records.Store) []records.Job { return testenv.Must(s.Query().NewestJobs(math.MaxInt)) }
+
+func isCancelled(s *records.Store, id jobs.JobID) bool {
+	cancelled, _, err := s.Query().Over(id)
+	return testenv.Must(cancelled, err)
 }

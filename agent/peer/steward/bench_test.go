@@ -30,7 +30,7 @@ func BenchmarkLook(b *testing.B) {
 			})
 			defer s.Close()
 			now := time.Now()
-			for _, job := range fixture.store.Jobs(true) {
+			for _, job := range fixture.store.RunnableJobs() {
 				l := newLender(job.Manifest, 0, now, s.o.Lease.TTL)
 				l.lastExchange = now
 				s.shards[jobs.ShardID{Job: job.ID}] = l

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/jobtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -66,8 +67,8 @@ func TestMostStewardsMustAgree(t *testing.T) {
 				t.Error("the job was counted too early")
 			}
 			time.Sleep(time.Hour)
-			tally := o.Store.ShardTally(shard)
-			if len(tally.GetKeepers()) != c.keepers || tally != nil && tally.GetReports() != 5 || o.Store.Tally(running.ID) != nil || o.calls.Load() > 40 {
+			tally := testenv.Must(o.Store.Query().ShardTally(shard))
+			if len(tally.GetKeepers()) != c.keepers || tally != nil && tally.GetReports() != 5 || testenv.Must(o.Store.Query().Tally(running.ID)) != nil || o.calls.Load() > 40 {
 				t.Errorf("%v: tally %v after %d calls", c.reports, tally, o.calls.Load())
 			}
 		})
@@ -81,12 +82,12 @@ func TestRecountNeverLowersATally(t *testing.T) {
 			t.Errorf("a recount before the first count: %v", err)
 		}
 		time.Sleep(2 * archiveAfter)
-		archived := o.Store.Tally(shard.Job).GetArchived()
+		archived := testenv.Must(o.Store.Query().Tally(shard.Job)).GetArchived()
 		for _, step := range [][2]int{{0, 5}, {-1, 5}, {7, 7}, {6, 7}} {
 			o.reports.Store(new(slices.Repeat(step[:1], 3)))
 			err := o.archiver.queueRecount(jobs.AgentID{}, shard.Job)
 			time.Sleep(roundEvery)
-			if got := o.Store.Tally(shard.Job); err != nil || got.GetShards()[0].GetReports() != uint64(step[1]) || got.GetArchived() != archived {
+			if got := testenv.Must(o.Store.Query().Tally(shard.Job)); err != nil || got.GetShards()[0].GetReports() != uint64(step[1]) || got.GetArchived() != archived {
 				t.Errorf("stewards with %d reports: %v, %v", step[0], got, err)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/jobtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -59,7 +60,7 @@ func (s *shardedJob) count(reports [3]int, want ...uint64) {
 	s.reports = reports
 	err := round{Options: s.options, members: s.Members(), hung: map[jobs.AgentID]bool{}}.archive(s.t.Context(), []records.Job{s.job})
 	var got []uint64
-	for _, shard := range s.Store.Tally(s.job.ID).GetShards() {
+	for _, shard := range testenv.Must(s.Store.Query().Tally(s.job.ID)).GetShards() {
 		got = append(got, shard.GetReports())
 	}
 	if err != nil || !slices.Equal(got, want) {
@@ -73,7 +74,7 @@ func (s *shardedJob) stewards(shard uint32) []peer.Member {
 
 func (s *shardedJob) expectKeepers(shard uint32, want []peer.Member) {
 	s.t.Helper()
-	got := s.Store.ShardTally(jobs.ShardID{Job: s.job.ID, Shard: shard}).GetKeepers()
+	got := testenv.Must(s.Store.Query().ShardTally(jobs.ShardID{Job: s.job.ID, Shard: shard})).GetKeepers()
 	if matching := len(records.Keepers(got, want)); len(got) != len(want) || matching != len(want) {
 		s.t.Errorf("shard %d has %d keepers, with %d of the %d expected ones", shard, len(got), matching, len(want))
 	}

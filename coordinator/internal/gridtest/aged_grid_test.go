@@ -3,6 +3,7 @@ package gridtest_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -137,7 +138,7 @@ func TestAllJobsArriveOverASlowLink(t *testing.T) {
 		defer c.Close()
 		start := time.Now()
 		laptop.must(c.LoadAllJobs(g.T.Context()))
-		if all, open := len(c.Store.Jobs(false)), len(c.Store.Jobs(true)); all != count || open > 0 || time.Since(start) < 30*time.Second {
+		if all, open := len(testenv.Must(c.Store.Query().NewestJobs(math.MaxInt))), len(c.Store.RunnableJobs()); all != count || open > 0 || time.Since(start) < 30*time.Second {
 			t.Errorf("%d jobs after %s, of which %d are not sealed", all, time.Since(start), open)
 		}
 	})

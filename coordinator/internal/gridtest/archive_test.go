@@ -34,7 +34,7 @@ func awaitArchived(g *gridtest.Grid, list ...*gridtest.Job) {
 	g.T.Helper()
 	for _, m := range append(g.On(), g.Coordinator) {
 		for _, j := range list {
-			g.Eventually(15*time.Minute, "a job is archived on "+m.IP, func() bool { return m.Node().Store.Tally(j.ID) != nil })
+			g.Eventually(15*time.Minute, "a job is archived on "+m.IP, func() bool { return testenv.Must(m.Node().Store.Query().Tally(j.ID)) != nil })
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 		}
 		time.Sleep(3 * time.Minute)
 		for _, m := range newcomers {
-			if n := len(m.Node().Store.IDs(reports)); n > 0 {
+			if n := len(testenv.Must(m.Node().Store.Query().IDs(reports))); n > 0 {
 				t.Errorf("%d reports were handed over", n)
 			}
 		}
@@ -219,9 +219,9 @@ func TestI10StaleJobIsCheckedDuringTheCatchUp(t *testing.T) {
 		g.Net.AddLink(pc.IP+"/32", 20_000)
 		pc.Start()
 		store := pc.Node().Store
-		g.Eventually(time.Minute, "the catch-up has begun", func() bool { return !store.IsEmpty() })
+		g.Eventually(time.Minute, "the catch-up has begun", func() bool { return !testenv.Must(store.Query().IsEmpty()) })
 		stale, err := g.Coordinator.Node().Store.Get(jobs.Digest(j.ID))
-		if err != nil || store.Keeps(j.ID) {
+		if err != nil || testenv.Must(store.Query().Keeps(j.ID)) {
 			g.T.Fatal("the job has arrived too early, or: ", err)
 		}
 		pc.Give(stale)
@@ -262,8 +262,8 @@ func TestI10PCThatReturnsAfterAWeekRevivesNothing(t *testing.T) {
 			t.Errorf("%d units have started, and the totals went from %v to %v", g.Started()-started, spent, got)
 		}
 		for _, m := range g.On() {
-			if s := m.Node().Store; len(s.Jobs(true)) > 0 || len(s.Jobs(false)) != 3 || len(s.UnarchivedJobs()) > 0 {
-				t.Errorf("%s has %d jobs: %d runnable, %d not archived", m.IP, len(s.Jobs(false)), len(s.Jobs(true)), len(s.UnarchivedJobs()))
+			if s := m.Node().Store; len(s.RunnableJobs()) > 0 || len(m.LiveJobs()) != 3 || len(s.UnarchivedJobs()) > 0 {
+				t.Errorf("%s has %d jobs: %d runnable, %d not archived", m.IP, len(m.LiveJobs()), len(s.RunnableJobs()), len(s.UnarchivedJobs()))
 			}
 		}
 		next := g.Submit(100)
@@ -289,7 +289,7 @@ func TestReturningPCDownloadsEachJobOnce(t *testing.T) {
 				pc := g.Add(peer.AlwaysOn)
 				link := g.Net.AddLink(pc.IP+"/32", 0)
 				pc.Start()
-				g.Eventually(time.Minute, "the PC has all jobs", func() bool { return pc.Node().Store.Totals().Jobs == count })
+				g.Eventually(time.Minute, "the PC has all jobs", func() bool { return testenv.Must(pc.Node().Store.Query().Totals()).Jobs == count })
 				time.Sleep(10 * time.Second)
 				received, _ := link.Bytes()
 				if t.Logf("figure: %d bytes for each job", received/count); received/count > c.most {
@@ -382,14 +382,14 @@ func TestI6ArchivesAgreeAfterANetworkSplit(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		j := g.Submit(1)
 		g.Coordinator.Give(word(j, record.TypeCancel, g.User))
-		g.Eventually(10*time.Minute, "the job is archived", func() bool { return g.Agents[0].Node().Store.Tally(j.ID) != nil })
+		g.Eventually(10*time.Minute, "the job is archived", func() bool { return testenv.Must(g.Agents[0].Node().Store.Query().Tally(j.ID)) != nil })
 		g.Heal()
 		g.Eventually(15*time.Minute, "the pool is whole", func() bool {
 			return !slices.ContainsFunc(branch, func(m *gridtest.Machine) bool { return len(m.Node().Members()) < 7 })
 		})
 		time.Sleep(3 * time.Minute)
 		for _, m := range branch {
-			if m.Node().Store.Tally(j.ID) == nil {
+			if testenv.Must(m.Node().Store.Query().Tally(j.ID)) == nil {
 				t.Errorf("%s lacks the job", m.IP)
 			}
 		}

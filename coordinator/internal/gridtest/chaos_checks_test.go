@@ -10,6 +10,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -58,7 +59,7 @@ func (c *chaos) kept(m *gridtest.Machine) (ids []jobs.Digest) {
 		if c.knows(m, w) {
 			ids = append(ids, jobs.Digest(w.ID))
 		}
-		ids = append(ids, s.IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true})...)
+		ids = append(ids, testenv.Must(s.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true}))...)
 	}
 	return ids
 }
@@ -118,7 +119,10 @@ func (c *chaos) forgive(gone ...*gridtest.Machine) {
 func (c *chaos) watch(w *work) {
 	all := true
 	for _, m := range c.On() {
-		cancelled, sealed := m.Node().Store.Over(w.ID)
+		cancelled, sealed, err := m.Node().Store.Query().Over(w.ID)
+		if err != nil {
+			c.t.Errorf("%s: %v", m.IP, err)
+		}
 		if !cancelled && !sealed {
 			all = false
 			continue
@@ -292,11 +296,11 @@ func (c *chaos) unoffered(w *work) string {
 // lacking says what a machine lacks of a scope that another has. A job that has expired goes everywhere, and not at
 // the same moment.
 func (c *chaos) lacking(m, other *gridtest.Machine, scope records.Scope) string {
-	if m.Node().Store.Digest(scope) == other.Node().Store.Digest(scope) {
+	if testenv.Must(m.Node().Store.Query().Digest(scope)) == testenv.Must(other.Node().Store.Query().Digest(scope)) {
 		return ""
 	}
-	has := m.Node().Store.IDs(scope)
-	for _, id := range other.Node().Store.IDs(scope) {
+	has := testenv.Must(m.Node().Store.Query().IDs(scope))
+	for _, id := range testenv.Must(other.Node().Store.Query().IDs(scope)) {
 		if _, ok := slices.BinarySearchFunc(has, id, jobs.Digest.Compare); ok {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -139,7 +140,7 @@ func (c *chaos) needed() map[jobs.Digest]*work {
 		}
 		seen := map[jobs.Digest]bool{}
 		for _, m := range c.On() {
-			for _, id := range m.Node().Store.IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true}) {
+			for _, id := range testenv.Must(m.Node().Store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true})) {
 				if seen[id] {
 					continue
 				}
@@ -228,7 +229,7 @@ func (c *chaos) rare() (w *work, d jobs.Digest, stays *gridtest.Machine, gone []
 	for _, m := range c.On() { // nor to know a report: it may be at its three stewards only
 		for _, w := range c.jobs {
 			if !w.over() {
-				for _, id := range m.Node().Store.IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true}) {
+				for _, id := range testenv.Must(m.Node().Store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: w.ID}, Reports: true})) {
 					have[id] = append(have[id], m)
 				}
 			}

@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // fault is something that goes wrong. strike chooses whom it matters to now and does it; ok is false where that is
@@ -217,14 +218,14 @@ func (c *chaos) mustOffer(w *work, stewards []*gridtest.Machine) bool {
 	for _, m := range peer.Stewards(scope.Shard, left) {
 		next = append(next, c.Machine(m))
 		if o := c.Machine(m); o != nil && o.On() {
-			for _, id := range o.Node().Store.IDs(scope) {
+			for _, id := range testenv.Must(o.Node().Store.Query().IDs(scope)) {
 				known[id] = true
 			}
 		}
 	}
 	return slices.ContainsFunc(c.free(), func(m *gridtest.Machine) bool {
 		return !slices.Contains(stewards, m) && !slices.Contains(next, m) &&
-			slices.ContainsFunc(m.Node().Store.IDs(scope), func(id jobs.Digest) bool { return !known[id] })
+			slices.ContainsFunc(testenv.Must(m.Node().Store.Query().IDs(scope)), func(id jobs.Digest) bool { return !known[id] })
 	})
 }
 
@@ -443,14 +444,14 @@ func (c *chaos) wrongClock() (end func(), lasts time.Duration, ok bool) {
 }
 
 func (c *chaos) wipedCoordinator() (end func(), lasts time.Duration, ok bool) {
-	if !c.Coordinator.On() || len(c.Coordinator.Node().Store.Jobs(false)) == 0 {
+	if !c.Coordinator.On() || len(c.Coordinator.LiveJobs()) == 0 {
 		return nil, 0, false
 	}
 	c.Coordinator.Cut()
 	c.Coordinator.Wipe(keys...)
 	return func() {
 		c.Coordinator.Start()
-		if n := len(c.Coordinator.Node().Store.Jobs(false)); n != 0 {
+		if n := len(c.Coordinator.LiveJobs()); n != 0 {
 			c.t.Errorf("%s: a wiped coordinator knows %d jobs", c.clock(), n)
 		}
 	}, c.between(time.Minute, 20*time.Minute), true

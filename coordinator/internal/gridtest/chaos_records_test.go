@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -69,7 +70,7 @@ func (c *chaos) checkSaid() {
 
 // common returns what a machine has of the records that all peers keep.
 func (c *chaos) common(m *gridtest.Machine) (all []records.Offer) {
-	for _, id := range m.Node().Store.IDs(records.Scope{}) {
+	for _, id := range testenv.Must(m.Node().Store.Query().IDs(records.Scope{})) {
 		o, err := m.Node().Store.Get(id)
 		if err != nil {
 			c.t.Fatalf("%s: %v", m.IP, err)

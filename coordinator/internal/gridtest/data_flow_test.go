@@ -141,7 +141,7 @@ func TestOfficeLimitedLinks(t *testing.T) {
 		g.Work(gridtest.Takes(time.Second))
 		admitted, server := make(chan time.Time, 1), g.Coordinator.Node()
 		go func() {
-			for len(server.Store.Jobs(true)) == 0 && t.Context().Err() == nil {
+			for len(server.Store.RunnableJobs()) == 0 && t.Context().Err() == nil {
 				time.Sleep(time.Millisecond)
 			}
 			server.Throttle.Set(linkRate, 1<<40)

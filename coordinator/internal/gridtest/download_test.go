@@ -51,7 +51,7 @@ func TestDownloadWhileRunning(t *testing.T) {
 			if _, ok := folder.Verified(0); folder.Close() != nil || !ok || j.Done() {
 				t.Errorf("unit 0 saved: %t, job done: %t", ok, j.Done())
 			}
-			if evictable := g.Agents[0].Node().Store.Fetched(j.ID, units[0].From.Pack.Digest); evictable != release {
+			if evictable := testenv.Must(g.Agents[0].Node().Store.Query().Fetched(j.ID, units[0].From.Pack.Digest)); evictable != release {
 				t.Errorf("release %t, evictable %t", release, evictable)
 			}
 		}

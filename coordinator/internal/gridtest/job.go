@@ -15,6 +15,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // Job is a job that the coordinator admitted.
@@ -115,7 +116,7 @@ func (j *Job) LedgersEqual() bool {
 	same := func(machines []*Machine, scope records.Scope) bool {
 		digests := map[jobs.Digest]bool{}
 		for _, m := range machines {
-			digests[m.node.Store.Digest(scope)] = true
+			digests[testenv.Must(m.node.Store.Query().Digest(scope))] = true
 		}
 		return len(digests) <= 1
 	}
@@ -135,7 +136,7 @@ func (j *Job) Acknowledged() map[jobs.Digest]bool {
 		stewards := j.Stewards(shard)
 		kept := map[jobs.Digest]int{}
 		for _, m := range stewards {
-			for _, id := range m.node.Store.IDs(records.Scope{Shard: shard, Reports: true}) {
+			for _, id := range testenv.Must(m.node.Store.Query().IDs(records.Scope{Shard: shard, Reports: true})) {
 				kept[id]++
 			}
 		}
@@ -153,7 +154,7 @@ func (j *Job) Missing(ids map[jobs.Digest]bool) int {
 	missing := maps.Clone(ids)
 	for shard := range j.shards() {
 		for _, m := range j.grid.On() {
-			for _, id := range m.node.Store.IDs(records.Scope{Shard: shard, Reports: true}) {
+			for _, id := range testenv.Must(m.node.Store.Query().IDs(records.Scope{Shard: shard, Reports: true})) {
 				delete(missing, id)
 			}
 		}

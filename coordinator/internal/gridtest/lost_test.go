@@ -27,7 +27,7 @@ func packHolders(g *gridtest.Grid, j *gridtest.Job) map[jobs.Digest][]*gridtest.
 	shard := jobs.ShardID{Job: j.ID}
 	store := j.Stewards(shard)[0].Node().Store
 	packs := map[jobs.Digest][]*gridtest.Machine{}
-	for _, id := range store.IDs(records.Scope{Shard: shard, Reports: true}) {
+	for _, id := range testenv.Must(store.Query().IDs(records.Scope{Shard: shard, Reports: true})) {
 		report, _, _, err := store.Holders(id)
 		if err != nil {
 			g.T.Fatal(err)

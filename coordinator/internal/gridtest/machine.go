@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,10 +23,12 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/node"
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -101,6 +104,11 @@ func (m *Machine) started() bool { return m.node != nil }
 
 // Node returns what every peer has; nil while the machine is off.
 func (m *Machine) Node() *node.Node { return m.node }
+
+// LiveJobs returns the jobs on a running machine that have not expired, oldest first.
+func (m *Machine) LiveJobs() []records.Job {
+	return testenv.Must(m.node.Store.Query().NewestJobs(math.MaxInt))
+}
 
 // Agent returns the running agent; nil while the machine is off, and of a coordinator.
 func (m *Machine) Agent() *agent.Agent { return m.agent }

@@ -157,7 +157,7 @@ func TestSlowLinksInputs(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			runSites(t, []site{test.pool}, func(g *gridtest.Grid) {
 				if server := g.Coordinator.Node(); test.serverRate > 0 {
-					when(g, func() bool { return len(server.Store.Jobs(true)) > 0 }, func() { server.Throttle.Set(test.serverRate, 1<<40) })
+					when(g, func() bool { return len(server.Store.RunnableJobs()) > 0 }, func() { server.Throttle.Set(test.serverRate, 1<<40) })
 				}
 				before, began := sent(g), time.Now()
 				j := g.Submit(uint64(test.units), withOwnFiles(g, test.units, test.size))

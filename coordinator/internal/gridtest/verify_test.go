@@ -67,7 +67,7 @@ func verified(g *gridtest.Grid, j *gridtest.Job, o userjob.VerifyOptions, want v
 
 func expectLiveChecks(g *gridtest.Grid, j *gridtest.Job, want int) {
 	g.T.Helper()
-	live := slices.DeleteFunc(g.Coordinator.Node().Store.Jobs(true), func(o records.Job) bool { return !o.Manifest.IsCheckOf(j.ID) })
+	live := slices.DeleteFunc(g.Coordinator.Node().Store.RunnableJobs(), func(o records.Job) bool { return !o.Manifest.IsCheckOf(j.ID) })
 	if len(live) != want {
 		g.T.Errorf("%d check jobs are live, expected %d", len(live), want)
 	}

@@ -290,12 +290,13 @@ func TestP7CoordinatorFromItsKeys(t *testing.T) {
 					t.Error("the job did not go on")
 				}
 				g.Coordinator.Start()
-				if n := len(g.Coordinator.Node().Store.Jobs(false)); n != 0 || g.Coordinator.Node().ID() != id {
+				if n := len(g.Coordinator.LiveJobs()); n != 0 || g.Coordinator.Node().ID() != id {
 					t.Errorf("it knows %d jobs, or is somebody else", n)
 				}
 				g.Eventually(2*time.Minute, "the coordinator knows what the agents know", func() bool {
 					s := g.Coordinator.Node().Store
-					return len(s.Jobs(false)) == 3 && len(s.Jobs(true)) == 2 && s.Digest(records.Scope{}) == g.Agents[0].Node().Store.Digest(records.Scope{})
+					return len(g.Coordinator.LiveJobs()) == 3 && len(s.RunnableJobs()) == 2 &&
+						testenv.Must(s.Query().Digest(records.Scope{})) == testenv.Must(g.Agents[0].Node().Store.Query().Digest(records.Scope{}))
 				})
 				t.Logf("manifests and seal were back after %s", time.Since(begun))
 				g.AwaitPool(3)

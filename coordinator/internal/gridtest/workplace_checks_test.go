@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -96,7 +97,7 @@ func (w *workplace) compareAccounts() (err error) {
 	}
 	var all []*gridtest.Job
 	for i, j := range w.jobs {
-		if all = append(all, j.Job); w.Coordinator.Node().Store.Tally(j.ID) == nil {
+		if all = append(all, j.Job); testenv.Must(w.Coordinator.Node().Store.Query().Tally(j.ID)) == nil {
 			return fmt.Errorf("job %d is not archived", i)
 		}
 	}

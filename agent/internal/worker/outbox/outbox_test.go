@@ -22,6 +22,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -335,7 +336,7 @@ func TestObservationOfAGroupsJobIsEncrypted(t *testing.T) {
 			f.shard.Job.Manifest, f.shard.Key = &m, test.key
 			f.finish(0, 1, 1, Result{Report: record.UnitReport{Observation: test.observed}})
 			f.pass(time.Second)
-			ids := f.agent.Store.IDs(records.Scope{Shard: f.shard.ID, Reports: true})
+			ids := testenv.Must(f.agent.Store.Query().IDs(records.Scope{Shard: f.shard.ID, Reports: true}))
 			if len(ids) != 1 {
 				t.Fatalf("%s: %d records", name, len(ids))
 			}

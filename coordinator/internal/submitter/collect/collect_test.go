@@ -25,6 +25,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func check(g *gridtest.Grid, err error) {
@@ -209,7 +210,9 @@ func TestTeeAroundAFolderStillReleasesPacks(t *testing.T) {
 		check(g, errors.Join(err, folder.Close()))
 		w, err := j.Window(0, 1)
 		check(g, err)
-		g.Eventually(time.Minute, "the pack is released", func() bool { return g.Agents[0].Node().Store.Fetched(j.ID(), w.Units[0].From.Pack.Digest) })
+		g.Eventually(time.Minute, "the pack is released", func() bool {
+			return testenv.Must(g.Agents[0].Node().Store.Query().Fetched(j.ID(), w.Units[0].From.Pack.Digest))
+		})
 
 		tee.Sink = &collect.Func{Store: func(uint64, *results.Result) error { return os.ErrInvalid }}
 		if err := tee.Put(0, &results.Result{}); !errors.Is(err, os.ErrInvalid) || stored.Load() != 3 {

@@ -25,6 +25,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -297,7 +298,7 @@ func (d *desk) revokeWrongPC() {
 // jobID returns the whole ID of the job.
 func (d *desk) jobID() jobs.JobID {
 	d.t.Helper()
-	for _, j := range d.grid.Coordinator.Node().Store.Jobs(false) {
+	for _, j := range d.grid.Coordinator.LiveJobs() {
 		if j.ID.Short() == d.job {
 			return j.ID
 		}
@@ -312,7 +313,7 @@ func (d *desk) packCopies(choice int) []string {
 	shard := jobs.ShardID{Job: d.jobID()}
 	store := d.grid.User.Submitted(shard.Job, nil).Stewards(shard)[0].Node().Store
 	var packs, copies []string
-	for _, id := range store.IDs(records.Scope{Shard: shard, Reports: true}) {
+	for _, id := range testenv.Must(store.Query().IDs(records.Scope{Shard: shard, Reports: true})) {
 		report, _, _, err := store.Holders(id)
 		if d.must(err); !report.Pack.IsZero() {
 			packs = append(packs, report.Pack.Digest.String())

@@ -265,7 +265,7 @@ func resumeWithoutPlan(d *desk) {
 		return r
 	})
 	d.interrupt("gridctl submit job.yaml --wait")
-	submitted := d.grid.Coordinator.Node().Store.Jobs(false)[0]
+	submitted := d.grid.Coordinator.LiveJobs()[0]
 	for _, m := range append([]*gridtest.Machine{d.grid.Coordinator}, d.grid.Agents...) {
 		for _, blob := range submitted.Manifest.Blobs() {
 			d.must(os.RemoveAll(filepath.Join(m.State, "blobs", blob.Digest.String())))

@@ -48,7 +48,7 @@ func TestPrivateFileIsSentOnlyIfItIsNamedOrAccepted(t *testing.T) {
 		if e := s.next("a", "error"); e.Kind != "denied" || !strings.Contains(e.Hint, `set accept_risks to ["other.env", ".env"]`) {
 			g.T.Errorf("%+v", e)
 		}
-		if live := g.Coordinator.Node().Store.Jobs(false); len(live) > 0 {
+		if live := g.Coordinator.LiveJobs(); len(live) > 0 {
 			g.T.Errorf("%d jobs", len(live))
 		}
 		submit("a", "[run.sh, .env]")

@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -38,7 +39,10 @@ func gridSession(g *gridtest.Grid) *session {
 func expectEnded(g *gridtest.Grid, submitted event, cancelled, sealed bool) {
 	g.T.Helper()
 	id, err := jobs.ParseDigest(submitted.Job)
-	if c, s := g.Coordinator.Node().Store.Over(jobs.JobID(id)); err != nil || c != cancelled || s != sealed {
+	if err != nil {
+		g.T.Fatal(err)
+	}
+	if c, s, err := g.Coordinator.Node().Store.Query().Over(jobs.JobID(id)); err != nil || c != cancelled || s != sealed {
 		g.T.Errorf("job %s: cancelled %t, sealed %t, %v", submitted.Name, c, s, err)
 	}
 }
@@ -79,7 +83,7 @@ func TestResultsFollowAcceptanceClosely(t *testing.T) {
 		})
 		s := gridSession(g)
 		s.submit("long", units, true)
-		stored := g.Coordinator.Node().Store.Jobs(false)[0]
+		stored := g.Coordinator.LiveJobs()[0]
 		job := g.User.Submitted(stored.ID, stored.Manifest)
 		var accepted []time.Time
 		for ; len(accepted) < units; time.Sleep(50 * time.Millisecond) {
@@ -226,10 +230,10 @@ func TestCancelAtAnyMomentOfASubmission(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			store := g.Coordinator.Node().Store
-			if live := store.Jobs(true); len(live) > 0 {
+			if live := store.RunnableJobs(); len(live) > 0 {
 				g.T.Fatalf("a cancel after %s left the job live", delay)
 			}
-			if len(store.Jobs(false)) == 0 {
+			if len(g.Coordinator.LiveJobs()) == 0 {
 				before++
 			}
 		}
@@ -244,14 +248,14 @@ func TestJobIsCancelledIfTheReplyToItsAdmissionIsLost(t *testing.T) {
 		store := g.Coordinator.Node().Store
 		var broken atomic.Bool
 		s := hookedSession(g, func() error {
-			if len(store.Jobs(false)) > 0 && !broken.Swap(true) {
+			if len(g.Coordinator.LiveJobs()) > 0 && !broken.Swap(true) {
 				return net.ErrClosed
 			}
 			return nil
 		})
 		s.send(request{Request: requestSubmit, ID: "a", Path: s.writeJob("a", 1, "")})
-		if e := s.next("a", "error"); e.Kind != "unavailable" || len(store.Jobs(false)) != 1 || len(store.Jobs(true)) != 0 {
-			g.T.Errorf("%d live jobs after %+v", len(store.Jobs(true)), e)
+		if e := s.next("a", "error"); e.Kind != "unavailable" || len(g.Coordinator.LiveJobs()) != 1 || len(store.RunnableJobs()) != 0 {
+			g.T.Errorf("%d live jobs after %+v", len(store.RunnableJobs()), e)
 		}
 	})
 }
@@ -307,7 +311,7 @@ func TestLostResultsAreRecomputed(t *testing.T) {
 		s.close("a", requestDetach)
 		time.Sleep(5 * time.Minute)
 		started, store := g.Started(), g.Agents[0].Node().Store
-		for _, id := range store.IDs(records.Scope{Shard: jobs.ShardID{Job: store.Jobs(false)[0].ID}, Reports: true}) {
+		for _, id := range testenv.Must(store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: g.Agents[0].LiveJobs()[0].ID}, Reports: true})) {
 			report, _, _, err := store.Holders(id)
 			for _, m := range g.Agents {
 				if err == nil && m.Node().Blobs.Has(report.Pack.Digest) {
@@ -400,7 +404,7 @@ func TestCheckSubmitsNothing(t *testing.T) {
 		if e := s.next("a", "error"); !strings.Contains(e.Message, "finance") {
 			g.T.Errorf("%+v", e)
 		}
-		if live := g.Coordinator.Node().Store.Jobs(false); len(live) > 0 {
+		if live := g.Coordinator.LiveJobs(); len(live) > 0 {
 			g.T.Errorf("%d jobs", len(live))
 		}
 	})
