@@ -55,7 +55,7 @@ func TestWebUIShowsTheCommandOfOneLiners(t *testing.T) {
 		"name: parallel, command: [" + strings.Repeat("x", 61) + "]": strings.Repeat("x", 60) + "…",
 		"name: other, command: [gzip]":                               "",
 	} {
-		spec, err := manifest.Read(strings.NewReader("{platforms: [linux-64], units: {count: 1}, "+settings+"}"), "job.yaml", t.TempDir(), nil)
+		spec, err := manifest.Options{}.Read(strings.NewReader("{platforms: [linux-64], units: {count: 1}, "+settings+"}"), "job.yaml", t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}

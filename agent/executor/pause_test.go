@@ -26,7 +26,7 @@ func TestPausedUnitLendsItsSlot(t *testing.T) {
 			if !p.SetPaused(long.unit, true) || long.runs() {
 				t.Fatal("the unit was not paused")
 			}
-			p.DropFrozen(0)
+			p.EvictFrozen(0, nil)
 			quick := unit("spin")
 			quick.Timeout = 50 * time.Millisecond
 			if r, err := p.Run(t.Context(), goGuest(t), quick); err != nil || r.Failure.Kind != jobs.FailureTimeout || long.runs() {

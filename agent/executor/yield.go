@@ -93,12 +93,9 @@ func (p *Pool) Overhead() time.Duration {
 	return sum
 }
 
-// DropFrozen ends frozen children until those that are left have at most so many bytes of memory: first those without
-// a unit, then the largest. The error of their units' Run is ErrDropped.
-func (p *Pool) DropFrozen(most uint64) { p.EvictFrozen(most, nil) }
-
-// EvictFrozen is DropFrozen for a caller that knows how much work each unit would lose. It ends the units that lose the least for
-// their memory. A unit that is not in the map loses nothing.
+// EvictFrozen ends frozen children until the others have at most maxBytes of memory. It first ends those without a unit, and then
+// those that lose the least unsaved work for their memory. A unit that is not in the map loses nothing. The error of an ended unit's
+// Run is ErrDropped.
 func (p *Pool) EvictFrozen(maxBytes uint64, unsaved map[*Unit]time.Duration) {
 	for _, c := range eviction.Choose(p.frozen(unsaved), maxBytes) {
 		c.kill(ErrDropped)

@@ -357,8 +357,8 @@ func TestNoCheckpointOfTheFrozen(t *testing.T) {
 	})
 }
 
-// TestDropFrozen: the largest of the frozen go first, and those without a unit before.
-func TestDropFrozen(t *testing.T) {
+// TestEvictFrozen: the largest of the frozen go first, and those without a unit before.
+func TestEvictFrozen(t *testing.T) {
 	yields(t, 2, func(t *testing.T, p *executor.Pool) {
 		// Of each of its pages of 64 KiB the guest writes to one of the system's.
 		const has = 48 << 20
@@ -372,8 +372,8 @@ func TestDropFrozen(t *testing.T) {
 		if all < has || all > has+256<<20 {
 			t.Errorf("the frozen have %d bytes", all)
 		}
-		p.DropFrozen(all)
-		p.DropFrozen(all - 1)
+		p.EvictFrozen(all, nil)
+		p.EvictFrozen(all-1, nil)
 		large.mustEnd(t, executor.ErrDropped)
 		if got := large.res.Memory; got < has || got > all {
 			t.Errorf("the dropped unit reports %d bytes of memory, want %d to %d", got, has, all)
@@ -381,7 +381,7 @@ func TestDropFrozen(t *testing.T) {
 		if left := p.FrozenMemory(); left == 0 || left > all-has {
 			t.Errorf("of %d bytes %d are left", all, left)
 		}
-		p.DropFrozen(0)
+		p.EvictFrozen(0, nil)
 		small.mustEnd(t, executor.ErrDropped)
 		mustAllow(t, p, 2)
 		succeed(t, p, goGuest(t), unit("echo"))
@@ -389,7 +389,7 @@ func TestDropFrozen(t *testing.T) {
 		if p.FrozenMemory() == 0 {
 			t.Error("an idle child has no memory")
 		}
-		p.DropFrozen(0)
+		p.EvictFrozen(0, nil)
 		eventually(t, "the idle child is gone", func() bool { return !p.Usable() })
 		mustAllow(t, p, 2)
 		succeed(t, p, goGuest(t), unit("echo"))
@@ -398,7 +398,7 @@ func TestDropFrozen(t *testing.T) {
 		mustAllow(t, p, 0)
 		waits := goes(t, p, goGuest(t), unit("echo"))
 		eventually(t, "it has taken the idle child and waits", func() bool { frozen, _ := waits.state(); return frozen })
-		p.DropFrozen(0)
+		p.EvictFrozen(0, nil)
 		eventually(t, "that is gone", func() bool { return p.FrozenMemory() == 0 })
 		mustAllow(t, p, 2)
 		if err := <-waits.ended; err != nil || waits.res.Failure.Failed() {

@@ -1,9 +1,7 @@
 package service
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 )
 
 // Event is something that happens to the machine.
@@ -29,8 +27,3 @@ func (e Event) String() string {
 // Handler handles an event. logind delays sleep and shutdown until it returns, by default for at most five seconds. Windows
 // delays sleep for at most two seconds, and a shutdown until the service has stopped. Calls never overlap.
 type Handler func(Event)
-
-// Watch is WatchBus on the default system bus.
-func Watch(ctx context.Context, log *slog.Logger, handle Handler) error {
-	return WatchBus(ctx, "", log, handle)
-}

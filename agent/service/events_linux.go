@@ -24,9 +24,9 @@ const (
 	maxEvents = 64
 )
 
-// WatchBus calls handle for each sleep, resume and shutdown until ctx ends. It holds delay locks, so that logind waits for
+// Watch calls handle for each sleep, resume and shutdown until ctx ends. It holds delay locks, so that logind waits for
 // handle. bus is the address of the system D-Bus, or empty for the default. It keeps retrying while logind is unavailable.
-func WatchBus(ctx context.Context, bus string, log *slog.Logger, handle Handler) error {
+func Watch(ctx context.Context, bus string, log *slog.Logger, handle Handler) error {
 	w := &watch{log: log, handle: handle, again: watchAgain, address: bus}
 	w.keep(ctx)
 	return nil

@@ -332,7 +332,7 @@ func TestLogindHere(t *testing.T) {
 	fmt.Fprintln(f, "watching")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	err = Watch(ctx, slog.New(slog.NewTextHandler(f, nil)), func(e Event) {
+	err = Watch(ctx, "", slog.New(slog.NewTextHandler(f, nil)), func(e Event) {
 		fmt.Fprintln(f, e)
 		if e == Shutdown {
 			cancel()
@@ -343,13 +343,13 @@ func TestLogindHere(t *testing.T) {
 	}
 }
 
-func TestWatchBusUsesTheGivenBus(t *testing.T) {
+func TestWatchUsesTheGivenBus(t *testing.T) {
 	address := newBus(t)
 	system := newLogind(t, address)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	events, done := make(chan Event, 1), make(chan error, 1)
-	go func() { done <- WatchBus(ctx, address, slog.New(slog.DiscardHandler), func(e Event) { events <- e }) }()
+	go func() { done <- Watch(ctx, address, slog.New(slog.DiscardHandler), func(e Event) { events <- e }) }()
 	system.expectLocks(t)
 	system.tell(t, "PrepareForSleep", true)
 	if got := receive(t, events); got != Suspend {

@@ -36,8 +36,8 @@ var (
 	unregisterSuspendResume = powrprof.NewProc("PowerUnregisterSuspendResumeNotification")
 )
 
-// WatchBus calls handle for each event until ctx ends. It works only in a service. The bus address is for Linux, and is ignored.
-func WatchBus(ctx context.Context, _ string, log *slog.Logger, handle Handler) error {
+// Watch calls handle for each event until ctx ends. It works only in a service. The bus address is for Linux, and is ignored.
+func Watch(ctx context.Context, _ string, log *slog.Logger, handle Handler) error {
 	m, ok := ctx.Value(managerKey{}).(*manager)
 	if !ok {
 		return jobs.Errorf(jobs.Unsupported, "Windows reports sleep and shutdown only to services, and this program was started by hand")

@@ -126,7 +126,7 @@ func TestExecute(t *testing.T) {
 		parent: t.Context(), ready: make(chan struct{}), events: newEventQueue(),
 		run: func(ctx context.Context) error {
 			return Announce(ctx, func(ctx context.Context) error {
-				return Watch(ctx, slog.New(slog.DiscardHandler), func(e Event) { told <- e })
+				return Watch(ctx, "", slog.New(slog.DiscardHandler), func(e Event) { told <- e })
 			})
 		},
 	}
@@ -167,7 +167,7 @@ func TestExecute(t *testing.T) {
 }
 
 func TestWatchByHand(t *testing.T) {
-	if err := Watch(t.Context(), slog.New(slog.DiscardHandler), nil); jobs.KindOf(err) != jobs.Unsupported {
+	if err := Watch(t.Context(), "", slog.New(slog.DiscardHandler), nil); jobs.KindOf(err) != jobs.Unsupported {
 		t.Errorf("got %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func openSecretJob(t *testing.T) (c *stage.Confidential, dir *blobs.Dir, scratch
 		must(t, os.WriteFile(filepath.Join(project, fmt.Sprintf("%02d.txt", i)), secretFile(i), 0o600))
 	}
 	text := "{name: j, group: hr, command: [env], platforms: [linux-64], units: 1, inputs: '*.txt'}"
-	spec, err := manifest.Read(strings.NewReader(text), "job.yaml", project, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", project)
 	must(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)

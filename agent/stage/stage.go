@@ -73,14 +73,9 @@ func withReader(ctx context.Context, fetch Fetch, parse func(plan.ReadBlob) erro
 	return err
 }
 
-// Load fetches everything that all units of a job share.
-func Load(ctx context.Context, p *plan.Plan, fetch Fetch) (*Job, error) {
-	return LoadFor(ctx, nil, p, fetch)
-}
-
-// LoadFor is Load, but leaves out the packages of an installed environment. They are fetched later if that has to be installed
-// again. environments may be nil.
-func LoadFor(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*Job, error) {
+// Load fetches everything that all units of a job share. It leaves out the packages of an installed environment, which are fetched
+// later if that has to be installed again. environments may be nil.
+func Load(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*Job, error) {
 	m := p.Manifest
 	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{
 		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
@@ -106,12 +101,8 @@ func LoadFor(ctx context.Context, environments Environments, p *plan.Plan, fetch
 
 // Combine fetches what a job's combine step needs. The caller adds the units' results to the program's inputs. The units'
 // memory limit does not apply to a step that reads the results of all.
-func Combine(ctx context.Context, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
-	return CombineFor(ctx, nil, p, fetch)
-}
-
-// CombineFor is Combine, but leaves out the packages of an installed environment, as LoadFor does.
-func CombineFor(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
+// environments is as in Load.
+func Combine(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
 	c := p.Manifest.Combine
 	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{Digest: c.Program.Digest, Memory: manifest.MaxMemory}}
 	var err error
@@ -169,13 +160,8 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 }
 
 // Unit fetches the files of one unit and describes it for the executor. If the job lacks one of them, the error is an
-// *executor.UnusableError.
-func (j *Job) Unit(ctx context.Context, n uint64) (*executor.Unit, error) {
-	return j.UnitFrom(ctx, n, nil)
-}
-
-// UnitFrom is Unit, but gets the unit's own files from wrap(fetch) unless wrap is nil. fetch is the function that Load was given.
-func (j *Job) UnitFrom(ctx context.Context, n uint64, wrap func(fetch Fetch) Fetch) (*executor.Unit, error) {
+// *executor.UnusableError. The unit's own files come from the function that Load was given, or from wrap of it if wrap is not nil.
+func (j *Job) Unit(ctx context.Context, n uint64, wrap func(fetch Fetch) Fetch) (*executor.Unit, error) {
 	fetch := j.fetch
 	if wrap != nil {
 		fetch = wrap(fetch)

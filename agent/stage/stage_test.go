@@ -31,15 +31,15 @@ func TestEveryFileHasItsDigest(t *testing.T) {
 	}
 	for _, stdin := range []string{"stdin.txt", "${file}"} {
 		yaml := "name: j\nprogram: p.wasm\ninputs: [shared.txt]\nunits: {files: '*.csv'}\nargs: ['${file}']\nstdin: " + stdin
-		spec, err := manifest.Read(strings.NewReader(yaml), "job.yaml", dir, nil)
+		spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", dir)
 		must(t, err)
 		build, err := spec.Build(jobs.KeyID{1}, time.Now())
 		must(t, err)
 		p, err := plan.Open(build.Manifest, build.ReadBlob)
 		must(t, err)
-		job, err := stage.Load(t.Context(), p, func(_ context.Context, b jobs.Blob) (string, error) { return b.Digest.String(), nil })
+		job, err := stage.Load(t.Context(), nil, p, func(_ context.Context, b jobs.Blob) (string, error) { return b.Digest.String(), nil })
 		must(t, err)
-		unit, err := job.Unit(t.Context(), 0)
+		unit, err := job.Unit(t.Context(), 0, nil)
 		must(t, err)
 
 		digests := map[string]jobs.Digest{job.Program.Stdin: job.Program.StdinDigest, unit.Stdin: unit.StdinDigest}
@@ -66,7 +66,7 @@ type installed bool
 func (i installed) IsInstalled([]executor.Package) bool { return bool(i) }
 
 func TestInstalledPackagesAreFetchedOnDemand(t *testing.T) {
-	spec, err := manifest.Read(strings.NewReader("name: j\ncommand: tool\nunits: 1"), "job.yaml", t.TempDir(), nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: tool\nunits: 1"), "job.yaml", t.TempDir())
 	must(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)
@@ -77,7 +77,7 @@ func TestInstalledPackagesAreFetchedOnDemand(t *testing.T) {
 	}}}}
 	for _, isInstalled := range []installed{false, true} {
 		fetched := false
-		job, err := stage.LoadFor(t.Context(), isInstalled, p, func(context.Context, jobs.Blob) (string, error) {
+		job, err := stage.Load(t.Context(), isInstalled, p, func(context.Context, jobs.Blob) (string, error) {
 			fetched = true
 			return "source", nil
 		})

@@ -53,14 +53,14 @@ type timedJob struct {
 func fetchNothing(context.Context, jobs.Blob) (string, error) { return "", os.ErrNotExist }
 
 func newTimedJob(b *testing.B, yaml string, hasTrials bool) *timedJob {
-	spec, err := manifest.Read(strings.NewReader("name: j\n"+yaml), "job.yaml", b.TempDir(), nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\n"+yaml), "job.yaml", b.TempDir())
 	must(b, err)
 	spec.Job.Unobserved = !hasTrials
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(b, err)
 	p, err := plan.Open(build.Manifest, build.ReadBlob)
 	must(b, err)
-	job, err := stage.Load(b.Context(), p, fetchNothing)
+	job, err := stage.Load(b.Context(), nil, p, fetchNothing)
 	must(b, err)
 	pool := executor.NewPool(executor.Options{Slots: 4, Scratch: b.TempDir()})
 	b.Cleanup(pool.Close)
@@ -68,14 +68,14 @@ func newTimedJob(b *testing.B, yaml string, hasTrials bool) *timedJob {
 }
 
 func (j *timedJob) runUnit(b *testing.B, n uint64) {
-	u, err := j.Unit(b.Context(), n)
+	u, err := j.Unit(b.Context(), n, nil)
 	must(b, err)
 	j.run(b, j.Program, u)
 }
 
 func (j *timedJob) combine(b *testing.B) {
 	if j.Plan.Manifest.Combine != nil {
-		program, u, err := stage.Combine(b.Context(), j.Plan, fetchNothing)
+		program, u, err := stage.Combine(b.Context(), nil, j.Plan, fetchNothing)
 		must(b, err)
 		j.run(b, program, u)
 	}

@@ -31,7 +31,7 @@ func TestUnpacking(t *testing.T) {
 	for i := range 100 {
 		must(t, os.WriteFile(filepath.Join(project, fmt.Sprintf("%02d.txt", i)), fmt.Appendf(nil, "file %02d", i), 0o600))
 	}
-	spec, err := manifest.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1, inputs: '*.txt'}"), "job.yaml", project, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1, inputs: '*.txt'}"), "job.yaml", project)
 	must(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)
@@ -105,7 +105,7 @@ func splitPlan(t *testing.T, parts ...string) (*plan.Plan, map[jobs.Blob][]byte)
 	encoded, err := manifest.EncodeInputs(append(list, manifest.Input{Path: ".grid/index", Blob: store(index), Role: manifest.RoleIndex}))
 	must(t, err)
 
-	spec, err := manifest.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1}"), "job.yaml", t.TempDir(), nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1}"), "job.yaml", t.TempDir())
 	must(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)

@@ -85,7 +85,7 @@ func TestMain(m *testing.M) {
 	token := func(grant identity.Grant) string {
 		return must(coordinator.Token(state, identity.TokenSpec{Grant: grant, TTL: time.Hour, Addresses: []string{c.Address()}}))
 	}
-	_, _, err := node.Enrol(ctx, agentState, token(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn}), peer.Agent)
+	_, _, err := node.Enrol(ctx, agentState, token(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn}), nil, peer.Agent)
 	check(errors.Join(err, client.Login(ctx, "login", token(identity.Grant{Role: peer.Submitter})), state.Close(), agentState.Close()))
 	a := must(agent.New(ctx, agent.Options{
 		State: "agent", Network: must(node.Listen("127.0.0.1:0")), Cores: 1, Runtime: "echo", Log: quiet,

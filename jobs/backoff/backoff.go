@@ -1,4 +1,4 @@
-// Package backoff computes the pauses between retries. It is not part of the API.
+// Package backoff computes the pauses between retries.
 package backoff
 
 import "time"

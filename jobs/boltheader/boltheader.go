@@ -1,4 +1,4 @@
-// Package boltheader tells a damaged bbolt file from one that cannot be opened at the moment. It is not part of the API.
+// Package boltheader tells a damaged bbolt file from one that cannot be opened at the moment.
 package boltheader
 
 import (

@@ -1,9 +1,6 @@
 // Package calls turns a command into the list of calls that it makes, without running it. It sees through wrappers such as timeout,
 // through sh -c, pipelines and functions, and into the shell scripts of the job's folder.
 //
-// This package is not part of the public API, and may change in any release. It is outside an internal folder only because both
-// jobs/manifest and the coordinator's packages import it.
-//
 // Every branch of a script counts as taken. Variables, arguments and the current folder are tracked as long as they have one possible
 // value, and are Unknown after that. If an Unknown text decides which code runs, List.Doubt names the command.
 //

@@ -64,7 +64,7 @@ func buildJob(t testing.TB, files int) *manifest.Build {
 			t.Fatal(err)
 		}
 	}
-	spec := must(manifest.Read(strings.NewReader(secretJob), "job.yaml", dir, nil))
+	spec := must(manifest.Options{}.Read(strings.NewReader(secretJob), "job.yaml", dir))
 	return must(must(spec.Build(jobs.KeyID(jobs.DigestOf(publicOf(submitter))), time.Now())).Pack())
 }
 

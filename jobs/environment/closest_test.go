@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 func TestClosest(t *testing.T) {
@@ -81,7 +82,7 @@ func TestCachedFailuresAreRetried(t *testing.T) {
 
 func TestOtherVersionsOnAnotherPlatform(t *testing.T) {
 	var got string
-	r := resolver{Options: Options{Log: func(message string) { got += message }}}
+	r := resolver{Options: Options{Notify: notice.AsText(func(message string) { got += message })}}
 	r.reportOtherVersions([]Set{
 		{Platform: "linux-64", Versions: map[string]string{"a": "1", "b": "1", "c": "1"}},
 		{Platform: "win-64", Versions: map[string]string{"a": "1", "b": "2", "c": "2"}, Requested: []string{"a", "b"}},

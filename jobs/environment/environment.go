@@ -44,23 +44,15 @@ type Position struct{ Line, Column int }
 
 // Options configures Resolve.
 type Options struct {
-	LockFile string       // read if it matches the request, written otherwise; optional
-	Cache    string       // folder for downloads and solutions; empty means idlegrid/packages in the user's cache folder
-	Download bool         // if false, conda packages are not downloaded and have no Path
-	Log      func(string) // receives progress and warnings; optional
+	LockFile string // read if it matches the request, written otherwise; optional
+	Cache    string // folder for downloads and solutions; empty means idlegrid/packages in the user's cache folder
+	Download bool   // if false, conda packages are not downloaded and have no Path
 	// CacheAttempts also caches failures to solve, for a day. It is for callers that fall back to another request.
 	CacheAttempts bool
-	// Notify receives the messages of Log with their kinds. It is optional, and its type is not part of the stable API.
+	// Notify receives progress and warnings. It is optional.
 	Notify func(notice.Notice)
 	// BackUp saves LockFile before the versions in it are replaced. After an error, that file stays. It is optional.
 	BackUp func(path string) error
-}
-
-// IsProgress reports whether a message for Options.Log announces a slow step.
-//
-// Deprecated: Options.Notify receives the kind of each message.
-func IsProgress(message string) bool {
-	return strings.HasPrefix(message, "solving ") || strings.HasPrefix(message, "downloading ")
 }
 
 // Set is the environment for one platform.
@@ -208,7 +200,6 @@ func (o *Options) notify(n notice.Notice) {
 	if o.Notify != nil {
 		o.Notify(n)
 	}
-	notice.AsText(o.Log)(n)
 }
 
 // logList reports items after a heading, unless there are none.

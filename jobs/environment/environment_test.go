@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 // fixture is a job folder, a cache and a channel that requires a password.
@@ -45,7 +46,7 @@ func newFixture(t *testing.T, specs ...string) *fixture {
 	}))
 	t.Cleanup(server.Close)
 	f.Request = Request{Packages: specs, Channels: []string{strings.Replace(server.URL, "//", "//user:secret@", 1) + "/t/secret/main", "nodefaults"}}
-	f.Options = Options{LockFile: filepath.Join(t.TempDir(), "job.lock"), Cache: t.TempDir(), Download: true, Log: func(s string) { f.log += s + "\n" }}
+	f.Options = Options{LockFile: filepath.Join(t.TempDir(), "job.lock"), Cache: t.TempDir(), Download: true, Notify: notice.AsText(func(s string) { f.log += s + "\n" })}
 	return f
 }
 

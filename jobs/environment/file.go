@@ -32,11 +32,6 @@ const poetryExport = "poetry export -o requirements.txt"
 // condaKey recognizes an environment.yml whose name does not tell.
 var condaKey = lazy.Regexp(`(?m)^[^#\n]*\bdependencies["']? *:`)
 
-// ParseFile is ParseFiles for a file that includes no others.
-func ParseFile(name string, text []byte) (Request, error) {
-	return ParseFiles(name, text, refuseInclude)
-}
-
 func refuseInclude(string) ([]byte, error) { return nil, errors.New("cannot be included here") }
 
 // ParseFiles reads a conda environment.yml, a pyproject.toml or a pip requirements file. name is the file's path: it appears in

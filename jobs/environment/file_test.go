@@ -34,7 +34,7 @@ func TestParseFileInEveryEncoding(t *testing.T) {
 		Pip: []string{"tool[fast]==1.0"}, Wheels: []string{filepath.FromSlash("job/wheels/own-1.0-py3-none-any.whl")},
 	}
 	for name, text := range map[string]string{"plain": exportedFile, "CRLF": crlf, "BOM": "\ufeff" + crlf, "UTF-16": utf16} {
-		got, err := ParseFile("job/environment.yml", []byte(text))
+		got, err := ParseFiles("job/environment.yml", []byte(text), refuseInclude)
 		if at := got.Positions["tool[fast]==1.0"]; at != (Position{10, 9}) {
 			t.Errorf("%s: the pip requirement is at %v, want 10:9", name, at)
 		}
@@ -56,7 +56,7 @@ func TestParseFileProblems(t *testing.T) {
 		"dependencies:\n- numpy: 1.2":           "e.yml:2:3",
 		strings.Repeat("#", MaxFileSize+1):      "larger than",
 	} {
-		if _, err := ParseFile("e.yml", []byte(text)); jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {
+		if _, err := ParseFiles("e.yml", []byte(text), refuseInclude); jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", text, err, want)
 		}
 	}
@@ -65,7 +65,7 @@ func TestParseFileProblems(t *testing.T) {
 func FuzzParseFile(f *testing.F) {
 	f.Add([]byte(exportedFile))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		request, err := ParseFile("e.yml", text)
+		request, err := ParseFiles("e.yml", text, refuseInclude)
 		if (err == nil) != (len(request.Positions) > 0) {
 			t.Fatalf("got %+v with error %v", request, err)
 		}

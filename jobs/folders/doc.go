@@ -1,9 +1,6 @@
 // Package folders decides which of the submitter's folders exist in a unit without their files, so that the unit can write into them.
 // job.yaml, gridctl parallel and Python calls all use Select.
 //
-// This package is not part of the public API, and may change in any release. It is outside an internal folder only because both
-// jobs/manifest and the coordinator's packages import it.
-//
 // # Mentioned folders
 //
 // A folder is mentioned if its name, and that of each parent, is an element of a path in the job's command, values or scripts. In a

@@ -98,9 +98,6 @@ func (l *Ledger) ForgetRuling(id jobs.Digest, r *record.Ruling) {
 	}
 }
 
-// Unavailable returns a copy of the set that SetUnavailable was last given.
-func (l *Ledger) Unavailable() map[jobs.Digest]bool { return maps.Clone(l.unavailable) }
-
 // SetUnavailable replaces the set of reports whose packs are lost. Their successes do not count, so their units are open
 // until another report has them. Their failures and CPU time still count. The set is the caller's own observation and not a
 // record: Join does not copy it.

@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"testing"
@@ -118,19 +119,18 @@ func TestFailedUnitShowsItsLastFailure(t *testing.T) {
 	if u.Failure.Kind != jobs.FailureTrap || u.From.Author != agent("b") || u.From.Attempt != 1 || u.Attempts != 2 {
 		t.Errorf("%+v", u)
 	}
-	if got := l.FailedBy(u0 / bundleSize); got != nil {
+	if got := l.FailedRuns(u0 / bundleSize); got != nil {
 		t.Errorf("failures of a unit that is not open: %v", got)
 	}
 }
 
-func TestFailedByNamesAgentsOfOpenUnitsOnce(t *testing.T) {
+func TestFailedRunsCountOnlyOpenUnits(t *testing.T) {
 	l := told(t, terms(5), []said{
 		reported(reportOf("a", u0, 0, "")), reported(reportOf("b", u0, 0, "")), reported(reportOf("a", u0+1, 1, "")),
 		reported(reportOf("c", u0+2, 0, "")), reported(reportOf("d", u0+2, 1, "x")),
 	})
-	want := []jobs.AgentID{agent("a"), agent("b")}
-	slices.SortFunc(want, jobs.AgentID.Compare)
-	if got := l.FailedBy(u0 / bundleSize); !slices.Equal(got, want) {
+	want := map[jobs.AgentID]int{agent("a"): 1, agent("b"): 1}
+	if got := l.FailedRuns(u0 / bundleSize); !maps.Equal(got, want) {
 		t.Errorf("%v, expected %v", got, want)
 	}
 	if got := l.Attempt(u0 / bundleSize); got != 2 {
@@ -239,7 +239,7 @@ func TestRevocationReopens(t *testing.T) {
 	if got := l.OpenUnits(u0/bundleSize, before); len(got) != bundleSize {
 		t.Errorf("open: %v", got)
 	}
-	if got := l.FailedBy(u0 / bundleSize); len(got) != 1 || got[0] != agent("b") {
+	if got := l.FailedRuns(u0 / bundleSize); len(got) != 1 || got[agent("b")] != 1 {
 		t.Errorf("failed by %v", got)
 	}
 	if c := l.Counts(before); c.Open != nUnits || c.UsefulCPU != 0 || c.CPU != 3*time.Second {
@@ -334,7 +334,7 @@ func TestUnitsBeyondTheShard(t *testing.T) {
 		}
 	}
 	for _, bundle := range []uint64{0, firstUnit/bundleSize - 1, firstUnit/bundleSize + nBundles, 1<<64 - 1} {
-		if l.OpenUnits(bundle, before) != nil || l.FailedBy(bundle) != nil || l.Attempt(bundle) != 0 {
+		if l.OpenUnits(bundle, before) != nil || l.FailedRuns(bundle) != nil || l.Attempt(bundle) != 0 {
 			t.Errorf("bundle %d has units", bundle)
 		}
 	}

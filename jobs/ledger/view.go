@@ -180,20 +180,6 @@ func (l *Ledger) Attempt(bundle uint64) uint32 {
 	return next
 }
 
-// FailedBy returns the agents that reported failures of units of a bundle that are open, in ascending order.
-func (l *Ledger) FailedBy(bundle uint64) []jobs.AgentID {
-	seen := map[jobs.AgentID]bool{}
-	var agents []jobs.AgentID
-	for e := range l.openFailures(bundle) {
-		if id := e.report.author.id; !seen[id] {
-			seen[id] = true
-			agents = append(agents, id)
-		}
-	}
-	slices.SortFunc(agents, jobs.AgentID.Compare)
-	return agents
-}
-
 // openFailures iterates over the failures of a bundle's open units.
 func (l *Ledger) openFailures(bundle uint64) func(yield func(*entry) bool) {
 	return func(yield func(*entry) bool) {

@@ -207,14 +207,14 @@ func drawBundle(t *rapid.T) record.BundleReport {
 
 // view is all that a ledger shows, to be compared as a whole.
 type view struct {
-	units    []ledger.Unit
-	counts   []ledger.Counts
-	open     [][]uint64
-	attempts []uint32
-	failedBy [][]jobs.AgentID
-	account  []ledger.HourSpend
-	next     []string
-	history  map[jobs.AgentID]ledger.History
+	units      []ledger.Unit
+	counts     []ledger.Counts
+	open       [][]uint64
+	attempts   []uint32
+	failedRuns []map[jobs.AgentID]int
+	account    []ledger.HourSpend
+	next       []string
+	history    map[jobs.AgentID]ledger.History
 }
 
 func viewOf(l *ledger.Ledger) view {
@@ -229,7 +229,7 @@ func viewOf(l *ledger.Ledger) view {
 			v.next = append(v.next, fmt.Sprint(next, ok))
 			v.open = append(v.open, l.OpenUnits(bundle, now))
 			v.attempts = append(v.attempts, l.Attempt(bundle))
-			v.failedBy = append(v.failedBy, l.FailedBy(bundle))
+			v.failedRuns = append(v.failedRuns, l.FailedRuns(bundle))
 		}
 	}
 	return v

@@ -206,13 +206,13 @@ func TestCheckedOnce(t *testing.T) {
 	dir, calls := folder(t, nil), 0
 	path := filepath.Join(dir, "job.yaml")
 	write(t, path, minimal+"combine: {program: ./job.wasm}\n")
-	_, err := manifest.Load(path, func(name string, _ []byte) error {
+	_, err := manifest.Options{Check: func(name string, _ []byte) error {
 		calls++
 		if name != "job.wasm" {
 			t.Errorf("check of %q", name)
 		}
 		return nil
-	})
+	}}.Load(path)
 	if err != nil || calls != 1 {
 		t.Errorf("%d checks, %v", calls, err)
 	}

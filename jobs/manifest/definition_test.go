@@ -24,7 +24,7 @@ func TestDefinitionEqualsItsYAML(t *testing.T) {
 			Packages: PackageList{Specs: []string{"numpy>=1,<3"}}, Cores: 2, Reuse: true, Retries: "0", MaxFailures: "unlimited", Units: units,
 		}
 		text, textErr := d.YAML()
-		read, readErr := Read(bytes.NewReader(text), "job.yaml", dir, nil)
+		read, readErr := Options{}.Read(bytes.NewReader(text), "job.yaml", dir)
 		defined, err := Options{}.Define(d, "the command", dir)
 		if textErr != nil || readErr != nil || err != nil {
 			t.Fatal(textErr, readErr, err)

@@ -17,7 +17,7 @@ func TestOnlyOpenNoticesAChange(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "input")
 	writeErr := os.WriteFile(path, []byte("before"), 0o600)
-	spec, err := Read(strings.NewReader("name: j\ncommand: cat input\ninputs: [input]\nunits: 1"), "job.yaml", dir, nil)
+	spec, err := Options{}.Read(strings.NewReader("name: j\ncommand: cat input\ninputs: [input]\nunits: 1"), "job.yaml", dir)
 	if err := errors.Join(writeErr, err); err != nil {
 		t.Fatal(err)
 	}

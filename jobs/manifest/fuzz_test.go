@@ -29,7 +29,7 @@ func FuzzLoad(f *testing.F) {
 		if err := os.WriteFile(path, yaml, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		spec, err := manifest.Load(path, checkProgram)
+		spec, err := manifest.Options{Check: checkProgram}.Load(path)
 		if err != nil {
 			checkProblems(t, err)
 			return
@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		if first+n != m.Units || m.ShardOf(m.Bundles()-1) != m.Shards()-1 {
 			t.Fatalf("%d units end at %d", m.Units, first+n)
 		}
-		m.Command(m.Units - 1)
+		new(manifest.Table).Values(m.First, m.Original(m.Units-1)).Command(m)
 	})
 }
 

@@ -301,13 +301,8 @@ func appendEntry(encoded []byte, entry *gridv1.Input) ([]byte, error) {
 	return encoded, nil
 }
 
-// ListIdentity returns the value of Manifest.Inputs from which the seeds of a job with these sorted inputs derive, leaving out the
+// SequenceIdentity returns the value of Manifest.Inputs from which the seeds of a job with these sorted inputs derive, leaving out the
 // ignored ones. It is the blob of their plain list, so packing changes no seed. The size of a list that is too long is capped.
-func ListIdentity(inputs []Input, ignored func(Input) bool) (list jobs.Blob, err error) {
-	return SequenceIdentity(slices.Values(inputs), ignored)
-}
-
-// SequenceIdentity is ListIdentity for inputs that are not in a slice.
 func SequenceIdentity(inputs iter.Seq[Input], ignored func(Input) bool) (list jobs.Blob, err error) {
 	hash := sha256.New()
 	var entry []byte

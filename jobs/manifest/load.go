@@ -79,10 +79,7 @@ type Spec struct {
 }
 
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells
-// all that is wrong at once. Load reads nothing outside the file's folder. A nil check accepts any program.
-func Load(path string, check ProgramCheck) (*Spec, error) { return Options{Check: check}.Load(path) }
-
-// Load is the function Load with these options.
+// all that is wrong at once. It reads nothing outside the file's folder, except in Options.Allow.
 func (o Options) Load(path string) (*Spec, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -94,11 +91,6 @@ func (o Options) Load(path string) (*Spec, error) {
 
 // Read is Load of a job.yaml that lies in no folder, such as standard input. Problems call it name, and its
 // paths are relative to dir.
-func Read(from io.Reader, name, dir string, check ProgramCheck) (*Spec, error) {
-	return Options{Check: check}.Read(from, name, dir)
-}
-
-// Read is the function Read with these options.
 func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	r := &yamlfile.Reader{File: name}
 	text, err := readText(from)

@@ -32,7 +32,7 @@ func BenchmarkLoadShellUnits(b *testing.B) {
 				}
 				job := "name: j\ninputs: [fit.py, run.sh]\nunits: {lines: lines.txt}\ncommand: [sh, -c, '" + c.script + "']"
 				for b.Loop() {
-					if spec, err := Read(strings.NewReader(job), "job.yaml", dir, nil); err != nil || !slices.Contains(spec.Imports, "helper.py") {
+					if spec, err := (Options{}).Read(strings.NewReader(job), "job.yaml", dir); err != nil || !slices.Contains(spec.Imports, "helper.py") {
 						b.Fatal(spec, err)
 					}
 				}

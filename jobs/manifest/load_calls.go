@@ -37,7 +37,7 @@ func (l *loader) followCommands(isFile func(name string) bool) (list calls.List)
 	return list
 }
 
-// Followed returns all that is known about the job's calls. It is for gridctl, and its type may change in any release.
+// Followed returns all that is known about the job's calls.
 func (s *Spec) Followed() calls.List { return s.followed }
 
 // addFunctions adds some of Options.Functions to the job's variables.

@@ -27,7 +27,7 @@ func TestShellScriptsAreFollowed(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		spec, err := Read(strings.NewReader("name: j\nargs: ['${name}']\nunits: {parameters: {name: [helper, fit]}}\n"+c.keys), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: j\nargs: ['${name}']\nunits: {parameters: {name: [helper, fit]}}\n"+c.keys), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}

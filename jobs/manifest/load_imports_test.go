@@ -22,7 +22,7 @@ func TestImportsOfEveryUnitsScript(t *testing.T) {
 		"command: python ${file}\nunits: {files: model_*.py}",
 		"command: [sh, -c, '${line}']\nunits: {lines: commands.txt}\ninputs: model_*.py",
 	} {
-		spec, err := Read(strings.NewReader("name: j\nplatforms: [linux-64]\n"+keys), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: j\nplatforms: [linux-64]\n"+keys), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestImportsOfInlinePython(t *testing.T) {
 		"command: timeout 5 python -m ${line}\nunits: {lines: modules.txt}",
 		"command: [sh, -c, 'python -m $M']\nenv: {M: '${line}'}\nunits: {lines: modules.txt}",
 	} {
-		spec, err := Read(strings.NewReader("name: j\nplatforms: [linux-64]\n"+keys), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: j\nplatforms: [linux-64]\n"+keys), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}

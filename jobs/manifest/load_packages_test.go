@@ -20,7 +20,7 @@ func loadEnvironmentJob(t *testing.T, keys string, files ...string) (*Spec, erro
 		os.MkdirAll(filepath.Dir(files[i]), 0o755)
 		os.WriteFile(files[i], []byte(files[i+1]), 0o644)
 	}
-	return Load(filepath.Join("job", "job.yaml"), nil)
+	return Options{}.Load(filepath.Join("job", "job.yaml"))
 }
 
 func TestRequirementsIncludeFilesOfTheJob(t *testing.T) {

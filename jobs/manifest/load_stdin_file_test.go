@@ -54,7 +54,7 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 		for _, name := range []string{"s.sh", "s.py", "s.R", "s.awk", "s.wasm"} {
 			require(t, os.WriteFile(filepath.Join(dir, name), []byte(c.script), 0o600))
 		}
-		spec, err := Read(strings.NewReader("name: a\n"+c.keys), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\n"+c.keys), "job.yaml", dir)
 		require(t, err)
 		got := ""
 		if slices.Contains(spec.Table.Inputs, spec.Table.Stdin) {

@@ -61,7 +61,7 @@ func load(t testing.TB, dir, yaml string) (*manifest.Spec, error) {
 	t.Helper()
 	path := filepath.Join(dir, "job.yaml")
 	write(t, path, yaml)
-	return manifest.Load(path, checkProgram)
+	return manifest.Options{Check: checkProgram}.Load(path)
 }
 
 const minimal = "name: tour\nprogram: job.wasm\nunits: {count: 200}\n"
@@ -467,7 +467,7 @@ func TestLoadBoundsTheList(t *testing.T) {
 func TestLoadWithoutFile(t *testing.T) {
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Join(dir, "job.yaml"), dir} {
-		_, err := manifest.Load(path, nil)
+		_, err := manifest.Options{}.Load(path)
 		if jobs.KindOf(err) != jobs.Invalid || !strings.HasPrefix(err.Error(), path+": ") {
 			t.Errorf("%v", err)
 		}

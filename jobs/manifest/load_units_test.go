@@ -185,7 +185,7 @@ func FuzzUnits(f *testing.F) {
 	}
 	dir := unitsFolder(f)
 	f.Fuzz(func(t *testing.T, yaml string) {
-		spec, err := manifest.Read(strings.NewReader("name: j\ncommand: "+yaml), "job.yaml", dir, nil)
+		spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: "+yaml), "job.yaml", dir)
 		if err != nil {
 			checkProblems(t, err)
 			return

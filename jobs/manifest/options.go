@@ -10,9 +10,6 @@ type Options struct {
 	// Allow lists the folders into which links in the job's folder may lead. It must come from the submitter, never from a job's
 	// files. Relative paths start at the current folder.
 	Allow []string
-
-	// The fields below are for gridctl, and may change in any release.
-
 	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
 	Functions map[string]string
 	// TopLevelFolders gives the units all visible folders beside job.yaml; see folders.TopLevel.

@@ -36,7 +36,7 @@ func writeRandom(t testing.TB, dir, name string, seed, size int) {
 
 func buildIn(t testing.TB, dir, keys string) *Build {
 	t.Helper()
-	spec, err := Read(strings.NewReader("name: j\ncommand: [env]\nplatforms: [linux-64]\n"+keys), "job.yaml", dir, nil)
+	spec, err := Options{}.Read(strings.NewReader("name: j\ncommand: [env]\nplatforms: [linux-64]\n"+keys), "job.yaml", dir)
 	require(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	require(t, err)
@@ -81,7 +81,7 @@ func TestPackedFilesKeepTheirBytesAndIdentity(t *testing.T) {
 	if plain.Manifest.IsPacked() || !packed.Manifest.IsPacked() || !slices.Equal(index.Inputs, plain.Inputs) || len(list) > 30 {
 		t.Fatalf("features %v and %v, %d blobs", plain.Manifest.Features, packed.Manifest.Features, len(list))
 	}
-	if identity, err := ListIdentity(index.Inputs, func(Input) bool { return false }); err != nil || identity != plain.Manifest.Inputs {
+	if identity, err := SequenceIdentity(slices.Values(index.Inputs), func(Input) bool { return false }); err != nil || identity != plain.Manifest.Inputs {
 		t.Errorf("packing changes the seeds: %v, %v", identity, err)
 	}
 	stored := map[jobs.Blob][]byte{}

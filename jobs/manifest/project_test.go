@@ -26,7 +26,7 @@ func loadProject(t *testing.T, script, keys string) (*Spec, error) {
 	if err := os.Symlink("../more", filepath.Join(dir, "data", "link")); err != nil {
 		t.Skip("no symbolic links here:", err)
 	}
-	return Read(strings.NewReader("name: a\nunits: 1\ncommand: python fit.py\n"+keys), "job.yaml", dir, nil)
+	return Options{}.Read(strings.NewReader("name: a\nunits: 1\ncommand: python fit.py\n"+keys), "job.yaml", dir)
 }
 
 func TestProjectFoldersImportsAndFeatures(t *testing.T) {
@@ -91,7 +91,7 @@ func TestLinkBesideOnlyEmptyFoldersIsNoted(t *testing.T) {
 		t.Skip("no symbolic links here:", err)
 	}
 	for _, entry := range []string{"d0", "'d${unit}'"} {
-		spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: ls\ninputs: "+entry), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\nunits: 1\ncommand: ls\ninputs: "+entry), "job.yaml", dir)
 		if err != nil || !strings.Contains(strings.Join(spec.Notes, ""), "skips d0/data") {
 			t.Errorf("%s: %+v, %v", entry, spec, err)
 		}
@@ -124,7 +124,7 @@ func TestUsersFolderOfParallelResultsIsSent(t *testing.T) {
 	if err := os.CopyFS(dir, fstest.MapFS{file: {}}); err != nil {
 		t.Fatal(err)
 	}
-	spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: data"), "job.yaml", dir, nil)
+	spec, err := Options{}.Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: data"), "job.yaml", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestFoldersOfRunningCommandsAreLeftOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, inputs := range []string{"a.csv", "'**'", "."} {
-		spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: "+inputs), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: "+inputs), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ func TestSources(t *testing.T) {
 		"command: cat\nenvironment: requirements.txt\nunits: 1":    {{"a.whl", 2, SourceListed, "a.whl"}},
 		"command: cat\nunits: {split: list, header: 0}":            {{"list", 2, SourceSplit, "list"}},
 	} {
-		spec, err := Read(strings.NewReader("name: a\n"+job), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\n"+job), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ func blocksOf(t *testing.T, name, text, keys string) ([]string, error) {
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	spec, err := Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+name+", "+keys+"}"), "job.yaml", dir, nil)
+	spec, err := Options{}.Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+name+", "+keys+"}"), "job.yaml", dir)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func TestSplitReportsItsHeader(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, c.name), []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		spec, err := Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+c.name+", "+c.keys+"}"), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+c.name+", "+c.keys+"}"), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func TestBlockArrivesWhereTheJobReadsIt(t *testing.T) {
 		"command: cat\ninputs: ['${block}']":                      {file: true, warning: true},
 		"command: cat\nstdin: a.txt":                              {file: true, warning: true},
 	} {
-		spec, err := Read(strings.NewReader("name: a\nunits: {split: a.txt, header: 0}\n"+keys), "job.yaml", dir, nil)
+		spec, err := Options{}.Read(strings.NewReader("name: a\nunits: {split: a.txt, header: 0}\n"+keys), "job.yaml", dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,12 +40,6 @@ func (v Values) Command(m *Manifest) (args []string, env []EnvVar) {
 	return args, env
 }
 
-// Command returns the args and environment of one unit of a job whose only placeholder is ${unit}. Package plan does the same
-// for every job.
-func (m *Manifest) Command(unit uint64) (args []string, env []EnvVar) {
-	return new(Table).Values(m.First, m.Original(unit)).Command(m)
-}
-
 // placeholders returns the names that a template uses, up to its first syntax error.
 func placeholders(text string) (names []string) {
 	_, _ = expand(text, func(name string) (string, bool) { // The loader reports syntax errors in checkTemplates.

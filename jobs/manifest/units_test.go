@@ -25,7 +25,7 @@ func TestCommand(t *testing.T) {
 	}
 	for _, test := range tests {
 		m := manifest.Manifest{Args: []string{test.text}, Env: []manifest.EnvVar{{Name: "V", Value: test.text}}}
-		args, env := m.Command(17)
+		args, env := new(manifest.Table).Values(0, 17).Command(&m)
 		if !reflect.DeepEqual(args, []string{test.want}) || env[0] != (manifest.EnvVar{Name: "V", Value: test.want}) {
 			t.Errorf("%q: args %q, env %q, want %q", test.text, args, env, test.want)
 		}

@@ -1,4 +1,4 @@
-// Package manualtest keeps the generated parts of the manual equal to the code. It is for tests only, and not part of the API.
+// Package manualtest keeps the generated parts of the manual equal to the code. It is for tests only.
 //
 // A generated part stands between the lines "<!-- NAME -->" and "<!-- end -->" of a page. The test that generates it has a name
 // that starts with TestManualHas, so that make manual finds it.

@@ -1,6 +1,4 @@
 // Package notice defines the messages for a job's submitter. Code decides by a notice's kind, and never by its text.
-//
-// This package is not part of the stable API.
 package notice
 
 import "fmt"

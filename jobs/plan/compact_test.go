@@ -26,7 +26,7 @@ func manyFiles(t *testing.T, folders int, keys string) *manifest.Spec {
 	}
 	check(t, os.CopyFS(dir, tree))
 	t.Chdir(dir)
-	spec, err := manifest.Read(strings.NewReader("name: j\ncommand: e\ninputs: shared.txt\n"+keys), "job.yaml", ".", nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: e\ninputs: shared.txt\n"+keys), "job.yaml", ".")
 	check(t, err)
 	return spec
 }

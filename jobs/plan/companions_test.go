@@ -20,7 +20,7 @@ func planIn(t *testing.T, files, keys string) *plan.Plan {
 		tree[name] = &fstest.MapFile{Data: []byte(name)}
 	}
 	check(t, os.CopyFS(dir, tree))
-	spec, err := manifest.Read(strings.NewReader("name: j\ncommand: e\n"+keys), "job.yaml", dir, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: e\n"+keys), "job.yaml", dir)
 	check(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	check(t, err)

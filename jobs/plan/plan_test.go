@@ -28,7 +28,7 @@ func load(t *testing.T, yaml string) (*manifest.Spec, error) {
 		check(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		check(t, os.WriteFile(path, []byte(text), 0o700))
 	}
-	return manifest.Read(strings.NewReader("name: j\n"+yaml), "job.yaml", dir, nil)
+	return manifest.Options{}.Read(strings.NewReader("name: j\n"+yaml), "job.yaml", dir)
 }
 
 func check(t *testing.T, err error) {

@@ -26,7 +26,7 @@ func buildReusing(t *testing.T, changes map[string]string) (*manifest.Build, *pl
 	for name, text := range files {
 		noError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	spec, err := manifest.Load(filepath.Join(dir, "job.yaml"), nil)
+	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
 	noError(t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	noError(t, err)

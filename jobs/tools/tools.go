@@ -1,8 +1,5 @@
 // Package tools is the short, reviewed table of common programs and the conda-forge packages that contain them. It never guesses a
 // package from a program's name. A nightly test runs each entry on a real file in the sandbox.
-//
-// This package is not part of the public API, and may change in any release. It is outside an internal folder only because both
-// the agent's and the coordinator's packages import it.
 package tools
 
 import (

@@ -142,7 +142,7 @@ func (d *daemon) run(ctx context.Context) error {
 		return d.once(ctx)
 	}
 	watch := func(ctx context.Context, handle service.Handler) error {
-		return service.WatchBus(ctx, d.flags.bus, d.log, handle)
+		return service.Watch(ctx, d.flags.bus, d.log, handle)
 	}
 	return throughSleep(ctx, d.log, watch, d)
 }

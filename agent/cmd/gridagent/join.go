@@ -211,7 +211,7 @@ func join(ctx context.Context, state, token string) (*identity.Identity, error) 
 	if err != nil {
 		return nil, err
 	}
-	id, _, err := node.EnrolAgent(ctx, dir, token, details)
+	id, _, err := node.Enrol(ctx, dir, token, details, peer.Agent)
 	if err == nil {
 		err = service.KeepOwner(dir)
 	}

@@ -103,7 +103,7 @@ func (w *Worker) stageUnit(ctx context.Context, job records.Job, p *loadedProgra
 		return u, files.release, err
 	}
 	own := p.secret.NewDecrypted()
-	u, err = p.UnitFrom(ctx, n, func(shared stage.Fetch) stage.Fetch {
+	u, err = p.Unit(ctx, n, func(shared stage.Fetch) stage.Fetch {
 		return func(ctx context.Context, file jobs.Blob) (string, error) {
 			if p.Plan.IsShared(file) {
 				return shared(ctx, file)

@@ -16,18 +16,17 @@ var _ evicter = (*executor.Pool)(nil)
 
 // evictFrozen makes the Runner end frozen processes until the others fit into maxBytes.
 func (w *Worker) evictFrozen(maxBytes uint64, now time.Time) {
-	switch runner := w.o.Runner.(type) {
-	case evicter:
-		unsaved := map[*executor.Unit]time.Duration{}
-		for _, sl := range w.slots {
-			if u := sl.unit.Load(); u != nil {
-				unsaved[u] = sl.unsavedWork(now)
-			}
-		}
-		runner.EvictFrozen(maxBytes, unsaved)
-	case interface{ DropFrozen(maxBytes uint64) }:
-		runner.DropFrozen(maxBytes)
+	runner, ok := w.o.Runner.(evicter)
+	if !ok {
+		return
 	}
+	unsaved := map[*executor.Unit]time.Duration{}
+	for _, sl := range w.slots {
+		if u := sl.unit.Load(); u != nil {
+			unsaved[u] = sl.unsavedWork(now)
+		}
+	}
+	runner.EvictFrozen(maxBytes, unsaved)
 }
 
 // unsavedWork returns the work that ending a run would lose: its running time since its start or its last stored checkpoint, times

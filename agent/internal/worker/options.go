@@ -53,8 +53,7 @@ type Author = outbox.Author
 
 // Runner runs units. An error is a fault of this agent; a unit's failure is in the result.
 //
-// A Runner may also have the methods Speed() uint32 and DropFrozen(maxBytes uint64), and those of evicter and pauser, as
-// executor.Pool does.
+// A Runner may also have the method Speed() uint32, and those of evicter and pauser, as executor.Pool does.
 type Runner interface {
 	Prepare(ctx context.Context, p *executor.Program) error
 	Run(ctx context.Context, p *executor.Program, u *executor.Unit) (executor.Result, error)

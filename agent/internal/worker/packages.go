@@ -19,7 +19,7 @@ func (w *Worker) loadPlan(ctx context.Context, environments stage.Environments, 
 			return nil, err
 		}
 	}
-	return stage.LoadFor(ctx, environments, p, fetch)
+	return stage.Load(ctx, environments, p, fetch)
 }
 
 func (w *Worker) checkPackages() error {

@@ -54,7 +54,7 @@ type rig struct {
 	frozen        bool
 	freeze        func(bool) // of the running unit
 	thawed        chan struct{}
-	limits        []uint64 // passed to DropFrozen
+	limits        []uint64 // passed to EvictFrozen
 	working       []bool
 }
 
@@ -204,7 +204,7 @@ func (r runner) Prepare(ctx context.Context, _ *executor.Program) error { return
 
 func (r runner) Speed() uint32 { return 1500 }
 
-func (r runner) DropFrozen(maxBytes uint64) {
+func (r runner) EvictFrozen(maxBytes uint64, _ map[*executor.Unit]time.Duration) {
 	r.locked(func() { r.limits = append(r.limits, maxBytes) })
 }
 

@@ -55,7 +55,7 @@ var errDamagedPack = errors.New("a local pack is damaged")
 
 // unit describes a unit for the executor.
 func (f *unitFiles) unit(ctx context.Context, job *stage.Job, n uint64) (*executor.Unit, error) {
-	u, err := job.UnitFrom(ctx, n, f.before)
+	u, err := job.Unit(ctx, n, f.before)
 	for _, pack := range f.packs {
 		err = errors.Join(err, pack.Close())
 	}

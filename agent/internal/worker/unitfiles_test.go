@@ -53,7 +53,7 @@ func packedJob(a *workertest.Agent, dir string) (*manifest.Manifest, map[jobs.Di
 		a.Must(os.WriteFile(name, packedContent(name), 0o600))
 	}
 	text := fmt.Sprintf("{name: j, command: [env], platforms: [%s], units: {folders: '*'}}", environment.Platform())
-	spec, err := manifest.Read(strings.NewReader(text), "job.yaml", dir, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", dir)
 	a.Must(err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	a.Must(err)
@@ -86,7 +86,7 @@ func TestPackedFilesReachTheExecutor(t *testing.T) {
 			}
 			plan, err := stage.OpenCompactPlan(t.Context(), m, fetch)
 			a.Must(err)
-			staged, err := stage.Load(t.Context(), plan, fetch)
+			staged, err := stage.Load(t.Context(), nil, plan, fetch)
 			a.Must(err)
 			for d, data := range files {
 				if !test.isLocal || a.Dir.Has(d) {

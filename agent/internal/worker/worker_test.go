@@ -370,7 +370,7 @@ func TestUnitFileIsNotHashedForEachUnit(t *testing.T) {
 		}{{time.Second, true}, {time.Second, false}, {reverifyAfter, true}} {
 			before := time.Now()
 			time.Sleep(step.wait)
-			if _, err = staged.Unit(r.t.Context(), uint64(unit)); err != nil || r.agent.Dir.VerifiedAfter(model.Digest, before) != step.hashed {
+			if _, err = staged.Unit(r.t.Context(), uint64(unit), nil); err != nil || r.agent.Dir.VerifiedAfter(model.Digest, before) != step.hashed {
 				t.Errorf("unit %d: expected %+v; error: %v", unit, step, err)
 			}
 		}

@@ -663,7 +663,7 @@ func (gone) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOpt
 func TestSendToAPeerThatEnds(t *testing.T) {
 	data := []byte("data")
 	b := jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}
-	if _, err := blobs.Send(t.Context(), blobs.Peer{Conn: gone{}}, jobs.JobID{1}, b, bytes.NewReader(data)); jobs.KindOf(err) != jobs.Unavailable {
+	if _, err := new(blobs.Client).Send(t.Context(), blobs.Peer{Conn: gone{}}, jobs.JobID{1}, b, bytes.NewReader(data)); jobs.KindOf(err) != jobs.Unavailable {
 		t.Errorf("sent to a peer that ends: %v", err)
 	}
 }

@@ -369,7 +369,7 @@ func TestAnUploadEndsIfItsConnectionBreaksAtOnce(t *testing.T) {
 		defer conn.Close()
 		conn.Connect()
 		time.Sleep(2 * time.Second)
-		_, err = blobs.Send(t.Context(), blobs.Peer{Conn: translated{conn}}, job, blobstest.BlobOf(content), bytes.NewReader(content))
+		_, err = new(blobs.Client).Send(t.Context(), blobs.Peer{Conn: translated{conn}}, job, blobstest.BlobOf(content), bytes.NewReader(content))
 		expectKind(t, err, jobs.Unavailable)
 	})
 }

@@ -33,12 +33,7 @@ type Forwarding struct {
 	Sent func()
 	// Urgent means that units wait for this blob.
 	Urgent bool
-	// Uplink is ignored.
-	Uplink *Uplink
 }
-
-// Uplink has no effect. It exists so that callers of earlier releases compile.
-type Uplink struct{}
 
 // Forward is Place for a coordinator, whose one link all inputs must pass. The holders form a chain: the first gets the bytes from
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly

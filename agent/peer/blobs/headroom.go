@@ -56,10 +56,4 @@ func (x *index) reserveFor(c Claim, size, quota int64) error {
 
 // isHalfEmpty reports whether a store has room for more than it holds. A replica cannot be evicted as a cached copy can, so an
 // agent volunteers for one only then.
-func isHalfEmpty(s Store) bool {
-	indexed, ok := s.(interface {
-		Room() int64
-		Usage() Usage
-	})
-	return ok && indexed.Room() > indexed.Usage().Bytes
-}
+func isHalfEmpty(s Store) bool { return s.Room() > s.Usage().Bytes }

@@ -103,7 +103,7 @@ func TestLoopbackRoles(t *testing.T) {
 			t.Fatal(err)
 		}
 		other := blobstest.BlobOf([]byte("other"))
-		_, err = blobs.Send(t.Context(), blobs.Peer{Conn: conn, ID: a.ID}, job, other, bytes.NewReader(make([]byte, 5)))
+		_, err = new(blobs.Client).Send(t.Context(), blobs.Peer{Conn: conn, ID: a.ID}, job, other, bytes.NewReader(make([]byte, 5)))
 		expectKind(t, err, jobs.Corrupt)
 		_, err = gridv1.NewBlobsClient(conn).Release(t.Context(), &gridv1.ReleaseRequest{Job: job[:]})
 		expectKind(t, err, jobs.Denied)

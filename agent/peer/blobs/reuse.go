@@ -21,42 +21,22 @@ type ReusePolicy interface {
 	MayReuse(job, earlier jobs.JobID) bool
 }
 
-// OtherJobs returns the jobs, except job, for which a Dir or Memory keeps a blob. For other stores it returns none.
+// OtherJobs returns the jobs, except job, for which a store keeps a blob.
 func OtherJobs(s Store, job jobs.JobID, d jobs.Digest) []jobs.JobID {
-	indexed, ok := s.(interface{ claimsOf(jobs.Digest) []Claim })
-	if !ok {
-		return nil
-	}
-	return slices.DeleteFunc(Kept{Claims: indexed.claimsOf(d)}.Jobs(), func(id jobs.JobID) bool { return id == job })
+	return slices.DeleteFunc(Kept{Claims: s.claimsOf(d)}.Jobs(), func(id jobs.JobID) bool { return id == job })
 }
 
 // HasOtherJob reports whether one of OtherJobs matches. A nil match accepts any. It tries the latest job first, because a loop's
 // packages are kept for thousands of jobs, which are slow to list.
 func HasOtherJob(s Store, job jobs.JobID, d jobs.Digest, match func(jobs.JobID) bool) bool {
-	indexed, ok := s.(interface {
-		latestOtherJob(jobs.JobID, jobs.Digest) (jobs.JobID, bool)
-	})
-	if !ok {
-		return false
-	}
-	latest, ok := indexed.latestOtherJob(job, d)
+	latest, ok := s.latestOtherJob(job, d)
 	return ok && (match == nil || match(latest) || slices.ContainsFunc(OtherJobs(s, job, d), match))
 }
 
 // KeptFor returns the blobs that a store keeps for any of some jobs, in no order.
 func KeptFor(s Store, ids map[jobs.JobID]bool) (list []jobs.Blob) {
-	if indexed, ok := s.(interface {
-		EntriesFor(map[jobs.JobID]bool) []Entry
-	}); ok {
-		for _, e := range indexed.EntriesFor(ids) { // List sorts all claims.
-			list = append(list, e.Blob)
-		}
-		return list
-	}
-	for _, kept := range s.List() {
-		if slices.ContainsFunc(kept.Claims, func(c Claim) bool { return ids[c.Job] }) {
-			list = append(list, kept.Blob)
-		}
+	for _, e := range s.EntriesFor(ids) { // List sorts all claims.
+		list = append(list, e.Blob)
 	}
 	return list
 }
@@ -83,17 +63,10 @@ func (s *Service) reuseAll(caller identity.Caller, job jobs.JobID, digests []job
 	if caller.Role != peer.Coordinator {
 		return jobs.Errorf(jobs.Denied, "only the coordinator may ask to reuse blobs")
 	}
-	indexed, ok := s.o.Store.(interface {
-		size(jobs.Digest) (int64, error)
-		readable(jobs.Digest) bool
-	})
-	if !ok {
-		return nil
-	}
 	var list []jobs.Blob
 	for _, d := range digests {
-		size, err := indexed.size(d)
-		if err != nil || !indexed.readable(d) || !s.isStoredForRelatedJob(job, d) {
+		size, err := s.o.Store.size(d)
+		if err != nil || !s.o.Store.readable(d) || !s.isStoredForRelatedJob(job, d) {
 			continue
 		}
 		b := jobs.Blob{Digest: d, Size: size}

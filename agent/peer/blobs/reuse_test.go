@@ -90,9 +90,7 @@ func TestKeptFor(t *testing.T) {
 	blobstest.Put(t, store, blobstest.Job(1), []byte("other"))
 	blobstest.Put(t, store, blobstest.Job(1), []byte("shared"))
 	want := []jobs.Blob{blobstest.Put(t, store, blobstest.Job(2), []byte("shared"))}
-	for _, s := range []blobs.Store{store, struct{ blobs.Store }{store}} {
-		if got := blobs.KeptFor(s, map[jobs.JobID]bool{blobstest.Job(1): false, blobstest.Job(2): true}); !slices.Equal(got, want) {
-			t.Errorf("%T: got %v, want %v", s, got, want)
-		}
+	if got := blobs.KeptFor(store, map[jobs.JobID]bool{blobstest.Job(1): false, blobstest.Job(2): true}); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -25,7 +25,7 @@ func TestSendAndGet(t *testing.T) {
 		for _, size := range []int{0, 1, blobs.ChunkSize - 1, blobs.ChunkSize, blobs.ChunkSize + 1, 3*blobs.ChunkSize + 7} {
 			data := bytes.Repeat([]byte{byte(size), 'y', 1}, size/3+1)[:size]
 			b := blobstest.BlobOf(data)
-			receipt, err := blobs.Send(t.Context(), blobs.Peer{Conn: conn, ID: p.ID}, job, b, bytes.NewReader(data))
+			receipt, err := new(blobs.Client).Send(t.Context(), blobs.Peer{Conn: conn, ID: p.ID}, job, b, bytes.NewReader(data))
 			if err != nil {
 				t.Fatalf("%d bytes: %v", size, err)
 			}

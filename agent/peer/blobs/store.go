@@ -42,6 +42,17 @@ type Store interface {
 	Drop(match func(jobs.Digest, Claim) bool) error
 	// List returns all blobs, sorted by digest.
 	List() []Kept
+	// EntriesFor returns the blobs that are kept for any of some jobs, in no order.
+	EntriesFor(ids map[jobs.JobID]bool) []Entry
+	// Room returns how many more bytes fit.
+	Room() int64
+	// Usage returns how much the store holds.
+	Usage() Usage
+
+	claimsOf(d jobs.Digest) []Claim
+	latestOtherJob(job jobs.JobID, d jobs.Digest) (jobs.JobID, bool)
+	size(d jobs.Digest) (int64, error)
+	readable(d jobs.Digest) bool
 }
 
 // Forget removes a job and every blob that no other job needs.

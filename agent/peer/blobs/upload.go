@@ -72,12 +72,8 @@ type Peer struct {
 	ID   jobs.KeyID
 }
 
-// Send is Client.Send for a caller without a client. Each call has to find out again whether the link is slow.
-func Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
-	return new(Client).Send(ctx, to, job, b, r)
-}
-
-// Send uploads a program or an input from r to one peer, and returns the peer's verified receipt. It does not use the local store.
+// Send uploads a program or an input from r to one peer, and returns the peer's verified receipt. It does not use the local store,
+// so a zero Client works.
 func (c *Client) Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
 	return c.send(ctx, to, header{claim: For(job), blob: b}, r)
 }

@@ -34,7 +34,7 @@ func TestWrongDate(t *testing.T) {
 	for _, ahead := range []time.Duration{-month, 0, month} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(month + ahead)
-			for _, client := range []*tls.Config{identity.NewcomerTLS(jobs.DigestOf(coordinator.Root)), identity.ClientTLS(nil, coordinator.Root, jobs.KeyID{})} {
+			for _, client := range []*tls.Config{identity.NewcomerTLS(jobs.DigestOf(coordinator.Root)), identity.ClientTLS(nil, coordinator.Root, jobs.KeyID{}, nil)} {
 				err := client.VerifyConnection(state)
 				blamesClock := errors.Is(err, identity.ErrClock) && strings.HasPrefix(jobs.HintOf(err), "set this machine's date")
 				if ahead == 0 && err != nil || ahead != 0 && !blamesClock {

@@ -90,13 +90,8 @@ func chainOf(state tls.ConnectionState) [][]byte {
 
 // ClientTLS returns settings for a client that trusts the grid's root: TLS 1.3, its own certificate (none, if
 // id is nil), and a server that is an agent or the coordinator and, unless expect is zero, has that key ID.
-// The caller sets NextProtos.
-func ClientTLS(id *Identity, root []byte, expect jobs.KeyID) *tls.Config {
-	return ClientTLSWithClock(id, root, expect, nil)
-}
-
-// ClientTLSWithClock is ClientTLS with the clock by which the server's certificate is checked. Nil means time.Now.
-func ClientTLSWithClock(id *Identity, root []byte, expect jobs.KeyID, clock func() time.Time) *tls.Config {
+// The server's certificate is checked by clock; nil means time.Now. The caller sets NextProtos.
+func ClientTLS(id *Identity, root []byte, expect jobs.KeyID, clock func() time.Time) *tls.Config {
 	conf := clientTLS(func(state tls.ConnectionState) error {
 		server, err := serverOf(state, root, clock)
 		if err == nil && !expect.IsZero() && server.ID != expect {

@@ -55,7 +55,7 @@ func TestServerTLS(t *testing.T) {
 		} {
 			for i, want := range c.want {
 				accept := identity.Accept{Anonymous: i&1 != 0, Expired: i&2 != 0}
-				client := identity.ClientTLS(c.client, grid.Root(), server.ID())
+				client := identity.ClientTLS(c.client, grid.Root(), server.ID(), nil)
 				state, _, err := handshake(t, client, identity.ServerTLS(always(server), accept))
 				if (err == nil) != (want != no) {
 					t.Errorf("%s, %+v: %v", name, accept, err)
@@ -96,7 +96,7 @@ func TestClientTLS(t *testing.T) {
 			"another grid":         {other.Agent(), jobs.KeyID{}, false},
 			"expired":              {expired, expired.ID(), false},
 		} {
-			conf := identity.ClientTLS(client, grid.Root(), c.expect)
+			conf := identity.ClientTLS(client, grid.Root(), c.expect, nil)
 			_, err, _ := handshake(t, conf, identity.ServerTLS(always(c.server), identity.Accept{}))
 			if (err == nil) != c.ok {
 				t.Errorf("%s: %v", name, err)
@@ -132,7 +132,7 @@ func TestNewcomerTLS(t *testing.T) {
 
 func TestTLSVersion(t *testing.T) {
 	grid := identitytest.NewGrid(t)
-	client := identity.ClientTLS(grid.Agent(), grid.Root(), jobs.KeyID{})
+	client := identity.ClientTLS(grid.Agent(), grid.Root(), jobs.KeyID{}, nil)
 	client.MinVersion, client.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 	if _, _, err := handshake(t, client, identity.ServerTLS(always(grid.Agent()), identity.Accept{})); err == nil {
 		t.Error("TLS 1.2 was taken")
@@ -145,7 +145,7 @@ func TestServerShowsTheCurrentIdentity(t *testing.T) {
 	server := identity.ServerTLS(func() *identity.Identity { return current }, identity.Accept{})
 	for range 2 {
 		current = grid.Agent()
-		if _, err, _ := handshake(t, identity.ClientTLS(grid.Agent(), grid.Root(), current.ID()), server); err != nil {
+		if _, err, _ := handshake(t, identity.ClientTLS(grid.Agent(), grid.Root(), current.ID(), nil), server); err != nil {
 			t.Error(err)
 		}
 	}

@@ -25,17 +25,9 @@ const (
 
 // Enrol turns a token into an identity and what belongs to it, and saves both in the folder. The
 // key is made there and never leaves it. A role other than want is refused before the token is used up.
-func Enrol(ctx context.Context, dir *os.Root, text string, want ...peer.Role) (*identity.Identity, Grid, error) {
-	return enrolFolder(ctx, dir, &gridv1.EnrolRequest{Token: text}, want)
-}
-
-// EnrolAgent is Enrol for an agent. It also sends the machine's details for the inventory.
-func EnrolAgent(ctx context.Context, dir *os.Root, text string, details *gridv1.MachineDetails) (*identity.Identity, Grid, error) {
-	return enrolFolder(ctx, dir, &gridv1.EnrolRequest{Token: text, Details: details}, []peer.Role{peer.Agent})
-}
-
-func enrolFolder(ctx context.Context, dir *os.Root, req *gridv1.EnrolRequest, want []peer.Role) (*identity.Identity, Grid, error) {
-	token, err := identity.ParseToken(req.GetToken())
+// An agent passes its machine's details for the inventory; they may be nil.
+func Enrol(ctx context.Context, dir *os.Root, text string, details *gridv1.MachineDetails, want ...peer.Role) (*identity.Identity, Grid, error) {
+	token, err := identity.ParseToken(text)
 	if err != nil {
 		return nil, Grid{}, err
 	}
@@ -50,7 +42,7 @@ func enrolFolder(ctx context.Context, dir *os.Root, req *gridv1.EnrolRequest, wa
 	if err != nil {
 		return nil, Grid{}, err
 	}
-	id, reply, err := enrol(ctx, token, req, key)
+	id, reply, err := enrol(ctx, token, &gridv1.EnrolRequest{Token: text, Details: details}, key)
 	if err != nil {
 		if made && refused(err) {
 			err = errors.Join(err, identity.RemoveKey(dir))

@@ -45,7 +45,7 @@ func TestWrongDateIsAClockProblem(t *testing.T) {
 		must(err)
 
 		got := map[string]error{"check": CheckCoordinator(t.Context(), jobs.DigestOf(grid.Root()), addresses[0])}
-		_, _, got["join"] = Enrol(t.Context(), dir, token, peer.Agent)
+		_, _, got["join"] = Enrol(t.Context(), dir, token, nil, peer.Agent)
 		if days < 0 { // the agent's certificate seems to have expired
 			must(errors.Join(agent.Save(dir), SaveGrid(dir, Grid{Coordinators: addresses})))
 			_, got["run"] = New(t.Context(), Options{State: dir.Name(), Log: log}, Hooks{})

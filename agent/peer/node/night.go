@@ -249,11 +249,9 @@ func (n *Node) HandOverReports(ctx context.Context, shards []jobs.ShardID) {
 	calls.Wait()
 }
 
-// WakeForJob wakes PCs to take a new job, unless an agent is awake that can be its steward.
-func (n *Node) WakeForJob(job records.Job) { n.WakeToContinue(job, 0) }
-
-// WakeToContinue is WakeForJob for a job that has started, and still has a number of open units.
-func (n *Node) WakeToContinue(job records.Job, open uint64) {
+// WakeForJob wakes PCs to take a job, unless an agent is awake that can be its steward. open is the number of open units of a job
+// that has started, and 0 for a new job.
+func (n *Node) WakeForJob(job records.Job, open uint64) {
 	if !slices.ContainsFunc(n.Members(), peer.Member.Eligible) {
 		n.Waker.Wake(wake.Need{Job: job.ID, Manifest: job.Manifest, Purpose: wake.TakeJob, Work: wake.Work{Waiting: open}})
 	}

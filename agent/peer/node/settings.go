@@ -24,15 +24,9 @@ func (n *Node) Coordinator() (peer.Member, bool) {
 	return peer.Member{}, false
 }
 
-// CheckIn sends this agent's details to the coordinator, and applies and saves the settings in the reply.
-// Calls must not overlap. If the agent has left and its key is still valid, the error is ErrNotRevoked.
-func (n *Node) CheckIn(ctx context.Context, details *gridv1.MachineDetails, left bool) error {
-	_, err := n.SendCheckIn(ctx, &gridv1.CheckInRequest{Details: details, Left: left})
-	return err
-}
-
-// SendCheckIn is CheckIn for a request to which it adds the node's own fields. It returns the reply if there was one, even with an
-// error.
+// SendCheckIn adds the node's own fields to a request and sends it to the coordinator. It applies and saves the settings in the reply,
+// and returns that reply even with an error. Calls must not overlap. If the agent has left and its key is still valid, the error is
+// ErrNotRevoked.
 func (n *Node) SendCheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gridv1.CheckInReply, error) {
 	coordinator, ok := n.Coordinator()
 	if !ok {

@@ -15,7 +15,7 @@ func TestHalfOpenConnectionDoesNotDelayAStop(t *testing.T) {
 		raw, err := p.net.Host("10.0.0.2").Dial(p.t.Context(), firstAddress)
 		p.must(err)
 		defer raw.Close()
-		config := identity.ClientTLS(n.Identity(), n.Identity().Root, n.ID())
+		config := identity.ClientTLS(n.Identity(), n.Identity().Root, n.ID(), nil)
 		config.NextProtos = []string{"h2"}
 		_, err = tls.Client(raw, config).Read(make([]byte, 1)) // The server's settings show that gRPC has the connection.
 		p.must(err)

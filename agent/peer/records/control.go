@@ -54,13 +54,6 @@ func (j Job) HasFailureLimit() bool {
 	return (limit > 0 || limit == manifest.HoldIfFirstFail) && !j.Control().IgnoreFailures
 }
 
-// FailureLimitReached is HeldForFailures for a shard without quiet exits.
-//
-// Deprecated: Use HeldForFailures.
-func (j Job) FailureLimitReached(accepted, failed uint64) bool {
-	return j.HeldForFailures(ledger.Counts{Accepted: accepted, Failed: failed})
-}
-
 // HeldForFailures reports whether a shard with these counts of units is on hold for its failures. The default limit looks for a
 // broken program, so it ignores quiet exits. Stopped units never count.
 func (j Job) HeldForFailures(c ledger.Counts) bool {

@@ -25,8 +25,7 @@ func (s *Store) Damaged() <-chan struct{} { return s.db.Damaged() }
 // Damage returns the damage that was found in the store's file, or nil.
 func (s *Store) Damage() error { return s.db.Damage() }
 
-// DB returns the peer's bbolt file, in which other packages keep small buckets of their own.
-// Prefer UpdateBucket: transactions of DB panic or block if the file is damaged.
+// DB returns the peer's bbolt file, for tests. Its transactions panic or block if the file is damaged.
 func (s *Store) DB() *bbolt.DB { return s.db.Bolt() }
 
 // UpdateBucket changes a small bucket of another package, which it creates if necessary. Unlike a transaction of DB, it

@@ -304,7 +304,7 @@ func (d *Dialer) conf(t target, server *identity.Caller) *tls.Config {
 	if d.o.Identity != nil {
 		id = d.o.Identity()
 	}
-	conf := identity.ClientTLSWithClock(id, d.o.Root, t.expect, d.o.Clock)
+	conf := identity.ClientTLS(id, d.o.Root, t.expect, d.o.Clock)
 	verify := conf.VerifyConnection
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
 		err := verify(state)

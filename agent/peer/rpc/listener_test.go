@@ -278,7 +278,7 @@ func TestUnknownProtocolsAreDropped(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conf := identity.ClientTLS(m.grid.Agent(), m.grid.Root(), jobs.KeyID{})
+			conf := identity.ClientTLS(m.grid.Agent(), m.grid.Root(), jobs.KeyID{}, nil)
 			conf.NextProtos = protocols
 			c := tls.Client(raw, conf)
 			if err := c.Handshake(); err != nil {

@@ -83,7 +83,7 @@ func (m *model) checkLent(who int, b uint64, mine []uint64, before bool, waited 
 	if again && m.now.Sub(w) >= otherAgentsFirst {
 		return
 	}
-	if slices.Contains(m.led.FailedBy(b), agent(who)) {
+	if m.led.FailedRuns(b)[agent(who)] > 0 {
 		m.t.Fatalf("bundle %d is lent to agent %d, which failed it, though it waits since %s only (lent to it before: %v)",
 			b, who, w, before)
 	}

@@ -11,14 +11,6 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// ArchivedSummary is ReadArchivedSummary without the error.
-//
-// Deprecated: Use ReadArchivedSummary. This function also returns nil if the archive cannot be read.
-func ArchivedSummary(store *records.Store, job records.Job, shard uint32) *gridv1.SummaryReply {
-	reply, _ := ReadArchivedSummary(store, job, shard) // The released signature has no error.
-	return reply
-}
-
 // ReadArchivedSummary returns the summary of a shard from its job's tally, or nil if the job is not archived.
 func ReadArchivedSummary(store *records.Store, job records.Job, shard uint32) (*gridv1.SummaryReply, error) {
 	tally, err := store.Query().ShardTally(jobs.ShardID{Job: job.ID, Shard: shard})

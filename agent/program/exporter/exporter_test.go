@@ -53,7 +53,7 @@ func TestServe(t *testing.T) {
 	}
 }
 
-func TestDocument(t *testing.T) {
+func TestTable(t *testing.T) {
 	r := prometheus.NewRegistry()
 	jobs := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "idlegrid_jobs_total", Help: "Jobs that ended."}, []string{"result", "class"})
 	r.MustRegister(jobs, prometheus.NewGauge(prometheus.GaugeOpts{Name: "go_other", Help: "Not ours."}))
@@ -63,20 +63,9 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const text = "A\n<!-- metrics of agent -->\nold\n<!-- end -->\nB\n<!-- metrics of coordinator -->\nits\n<!-- end -->\n"
-	const want = "A\n<!-- metrics of agent -->\n\n| metric | kind | labels | meaning |\n|---|---|---|---|\n" +
-		"| `idlegrid_jobs_total` | counter | class: office; result: failed, ok | Jobs that ended. |\n\n<!-- end -->\nB\n" +
-		"<!-- metrics of coordinator -->\nits\n<!-- end -->\n"
-	got, err := Document(text, "agent", table)
-	if got != want || err != nil {
-		t.Errorf("%v, got\n%s\nexpected\n%s", err, got, want)
-	}
-	if again, err := Document(got, "agent", table); again != got || err != nil {
-		t.Errorf("a second time: %v\n%s", err, again)
-	}
-	for _, bad := range []string{"", "<!-- metrics of agent -->\n", "<!-- end -->\n<!-- metrics of agent -->\n"} {
-		if got, err := Document(bad, "agent", table); err == nil {
-			t.Errorf("%q became %q", bad, got)
-		}
+	const want = "| metric | kind | labels | meaning |\n|---|---|---|---|\n" +
+		"| `idlegrid_jobs_total` | counter | class: office; result: failed, ok | Jobs that ended. |\n"
+	if table != want {
+		t.Errorf("got\n%s\nexpected\n%s", table, want)
 	}
 }

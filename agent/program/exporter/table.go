@@ -8,8 +8,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-
-	"idlegrid/jobs"
 )
 
 // prefix is what our own metrics begin with; those of Go and of the process have docs elsewhere.
@@ -55,18 +53,4 @@ func labelsOf(f *dto.MetricFamily) string {
 		}
 	}
 	return strings.Join(all, "; ")
-}
-
-// Document returns a text in which a table stands between the marks of a daemon, `<!-- metrics of NAME -->` and
-// `<!-- end -->`, instead of what stood there.
-//
-// Deprecated: Use exportertest.Documented, which checks and updates the file.
-func Document(text, daemon, table string) (string, error) {
-	begin, end := "<!-- metrics of "+daemon+" -->\n", "<!-- end -->\n"
-	before, rest, ok := strings.Cut(text, begin)
-	_, after, closed := strings.Cut(rest, end)
-	if !ok || !closed {
-		return "", jobs.Errorf(jobs.Invalid, "the text lacks the line %q, or the line %q after it", begin[:len(begin)-1], end[:len(end)-1])
-	}
-	return before + begin + "\n" + table + "\n" + end + after, nil
 }

@@ -25,7 +25,7 @@ func TestWebUIListsPackedFilesUnlessTheIndexIsLarge(t *testing.T) {
 		for i := range files {
 			check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%0200d", i)), fmt.Append(nil, i), 0o600))
 		}
-		spec, err := manifest.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '0*'}}"), "job.yaml", dir, nil)
+		spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '0*'}}"), "job.yaml", dir)
 		check(err)
 		build, err := spec.Build(jobs.KeyID{1}, time.Now())
 		check(err)

@@ -58,7 +58,7 @@ func newScribe(g *grid) *scribe {
 		g.t.Fatal(err)
 	}
 	defer dir.Close()
-	id, _, err := node.Enrol(g.ctx, dir, g.token("--class", always), peer.Agent)
+	id, _, err := node.Enrol(g.ctx, dir, g.token("--class", always), nil, peer.Agent)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func (s *scribe) store(ctx context.Context, to blobs.Peer, job jobs.JobID) {
 	content := make([]byte, 1<<10)
 	_, _ = rand.Read(content) // never fails
 	b := jobs.Blob{Digest: jobs.DigestOf(content), Size: int64(len(content))}
-	if _, err := blobs.Send(ctx, to, job, b, bytes.NewReader(content)); err == nil {
+	if _, err := new(blobs.Client).Send(ctx, to, job, b, bytes.NewReader(content)); err == nil {
 		s.stored[b.Digest] = storedFor{job, b}
 	}
 }

@@ -47,7 +47,7 @@ func (f *forger) forge(change func(*record.Report)) records.Offer {
 	}
 	for _, m := range f.g.On()[:2] {
 		to := blobs.Peer{ID: m.Node().ID(), Conn: f.v.Conn(m)}
-		receipt, err := blobs.Send(f.g.T.Context(), to, f.j.ID, jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}, bytes.NewReader(pack))
+		receipt, err := new(blobs.Client).Send(f.g.T.Context(), to, f.j.ID, jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}, bytes.NewReader(pack))
 		if err != nil {
 			f.g.T.Fatal(err)
 		}

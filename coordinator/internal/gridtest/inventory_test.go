@@ -214,7 +214,7 @@ func TestReportedDetails(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, m := range g.Agents[:2] {
 			details := &gridv1.MachineDetails{Host: "pc\n" + strings.Repeat("ä", 1000), NativePlatform: "win-64"}
-			if err := m.Node().CheckIn(g.T.Context(), details, false); err != nil {
+			if _, err := m.Node().SendCheckIn(g.T.Context(), &gridv1.CheckInRequest{Details: details}); err != nil {
 				t.Fatal(err)
 			}
 			if host := inventoryEntry(g, m.Node().ID()).GetEntry().GetDetails().GetHost(); host != "pc?"+strings.Repeat("ä", 126) {
@@ -226,7 +226,7 @@ func TestReportedDetails(t *testing.T) {
 		if !slices.Equal(reply.GetNative(), []string{"win-64"}) || len(reply.GetPackagesTested()) > 0 {
 			t.Errorf("platforms: %v, %v", reply, err)
 		}
-		if err := g.Agents[2].Node().CheckIn(g.T.Context(), &gridv1.MachineDetails{NativePlatform: "win-64", PackagesTested: true}, false); err != nil {
+		if _, err := g.Agents[2].Node().SendCheckIn(g.T.Context(), &gridv1.CheckInRequest{Details: &gridv1.MachineDetails{NativePlatform: "win-64", PackagesTested: true}}); err != nil {
 			t.Fatal(err)
 		}
 		reply, err = inventoryClient(g).Platforms(g.T.Context(), &gridv1.InventoryRequest{})

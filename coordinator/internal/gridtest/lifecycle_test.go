@@ -154,7 +154,7 @@ func TestRenamedMachineSucceedsNoOther(t *testing.T) {
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		time.Sleep(5 * time.Second)
 		checkIn := func(m *gridtest.Machine, host string) {
-			if err := m.Node().CheckIn(g.T.Context(), &gridv1.MachineDetails{Host: host}, false); err != nil {
+			if _, err := m.Node().SendCheckIn(g.T.Context(), &gridv1.CheckInRequest{Details: &gridv1.MachineDetails{Host: host}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -28,7 +28,7 @@ func buildPacked(t *testing.T, files, size int) *manifest.Build {
 	for i := range files {
 		check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%03d.csv", i)), bytes.Repeat([]byte{byte(i)}, size), 0o600))
 	}
-	spec, err := manifest.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '*.csv'}}"), "job.yaml", dir, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '*.csv'}}"), "job.yaml", dir)
 	check(err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	check(err)

@@ -210,7 +210,7 @@ func (o *upgradeOffice) startSigned(r releasetest.Release, signed release.Signed
 	o.must(err)
 	if len(reply.GetMissing()) > 0 {
 		for p, data := range r.Content {
-			_, err := blobs.Send(o.ctx, o.coordinator(o.operator), peer.UpgradeJob(), jobs.Blob{Digest: p.Digest(), Size: p.Size}, bytes.NewReader(data))
+			_, err := new(blobs.Client).Send(o.ctx, o.coordinator(o.operator), peer.UpgradeJob(), jobs.Blob{Digest: p.Digest(), Size: p.Size}, bytes.NewReader(data))
 			o.must(err)
 		}
 		reply, err = o.client().Start(o.ctx, req)

@@ -183,7 +183,7 @@ func TestUpgradeIsForOperators(t *testing.T) {
 			"an operator's input":           {o.coordinator(o.operator), j.ID, jobs.Denied},
 			"an operator's input on a PC":   {blobs.Peer{Conn: conn, ID: pc.Node().ID()}, j.ID, jobs.Denied},
 		} {
-			_, err := blobs.Send(o.ctx, c.to, c.job, jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
+			_, err := new(blobs.Client).Send(o.ctx, c.to, c.job, jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
 			if jobs.KindOf(err) != c.want {
 				t.Errorf("%s: %v", name, err)
 			}

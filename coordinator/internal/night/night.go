@@ -48,7 +48,7 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		for _, id := range s.Unseeded() {
 			if job, err := s.Node.Store.Job(id); err == nil && s.Node.Store.IsRunnable(id) && !job.Control().Held {
-				s.Node.WakeForJob(job)
+				s.Node.WakeForJob(job, 0)
 			}
 		}
 		if s.Node.Notices.AnyWakeKey() && !slices.ContainsFunc(s.Node.Members(), peer.Member.Eligible) {
@@ -69,7 +69,7 @@ func (s *Service) restartJobs(before map[jobs.JobID]*restart) map[jobs.JobID]*re
 		}
 		attempts[job.ID] = cmp.Or(before[job.ID], &restart{})
 		if attempts[job.ID].due(jobState{count.Open, control.Sequence}, s.Node.Waker.Wakeable(job.ID, job.Manifest), time.Now()) {
-			s.Node.WakeToContinue(job, count.Open)
+			s.Node.WakeForJob(job, count.Open)
 		}
 	}
 	return attempts

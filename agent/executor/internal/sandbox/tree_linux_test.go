@@ -54,7 +54,7 @@ func TestFreezeCoversDescendants(t *testing.T) {
 			if p.FrozenMemory() == 0 {
 				t.Error("frozen processes have no memory")
 			}
-			p.DropFrozen(0)
+			p.EvictFrozen(0, nil)
 			eventually(t, "the end of the sandbox", func() bool { _, err := os.Stat(files[0]); return err != nil })
 			if _, err := stop(); !errors.Is(err, executor.ErrDropped) {
 				t.Errorf("error %v", err)

@@ -78,7 +78,7 @@ func (v view) List(context.Context, *gridv1.ListRequest) (*gridv1.ListReply, err
 func (g *OneGrid) serveView(agents int) (address string, stop func()) {
 	g.t.Helper()
 	token := g.Token(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn}, time.Hour)
-	id, _, err := node.Enrol(g.t.Context(), g.folder("friend"), token, peer.Agent)
+	id, _, err := node.Enrol(g.t.Context(), g.folder("friend"), token, nil, peer.Agent)
 	if err != nil {
 		g.t.Fatal(err)
 	}

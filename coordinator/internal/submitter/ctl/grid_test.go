@@ -29,7 +29,7 @@ func TestSubmitGoesWrong(t *testing.T) {
 	write("program.wasm", "not looked at")
 	write("input.txt", "as it was")
 	write("job.yaml", "name: changed\nkeep: 1d\nprogram: program.wasm\ninputs: [input.txt]\nunits: {count: 1}\n")
-	spec, err := manifest.Load(filepath.Join(dir, "job.yaml"), nil)
+	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}

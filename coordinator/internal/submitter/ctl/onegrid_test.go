@@ -227,7 +227,7 @@ func (g *OneGrid) addAgent(name string, setRunner func(*agent.Options)) *agent.A
 	g.t.Helper()
 	state := g.folder(name)
 	token := g.Token(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn}, time.Hour)
-	if _, _, err := node.Enrol(g.t.Context(), state, token, peer.Agent); err != nil {
+	if _, _, err := node.Enrol(g.t.Context(), state, token, nil, peer.Agent); err != nil {
 		g.t.Fatal(err)
 	}
 	o := agent.Options{State: state.Name(), Network: g.listen("127.0.0.1:0"), Cores: 1, Runtime: executor.Runtime(), Log: g.log}

@@ -61,7 +61,7 @@ func runCombine(ctx context.Context, folder *results.Folder, p *plan.Plan, fetch
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closePool()) }()
-	program, unit, err := stage.CombineFor(ctx, pool, p, fetch)
+	program, unit, err := stage.Combine(ctx, pool, p, fetch)
 	if jobs.KindOf(err) == jobs.Unsupported {
 		return nil, jobs.WithHint(fmt.Errorf("combine: %w", err), "the units' results are saved: run the combine script yourself in the results folder")
 	} else if err != nil {

@@ -122,7 +122,7 @@ func Enrol(ctx context.Context, folder, token string) (*identity.Identity, error
 	if err != nil {
 		return nil, err
 	}
-	id, _, err := node.Enrol(ctx, dir, token, peer.Submitter, peer.Operator)
+	id, _, err := node.Enrol(ctx, dir, token, nil, peer.Submitter, peer.Operator)
 	return id, errors.Join(err, dir.Close())
 }
 

@@ -14,7 +14,7 @@ func (g *Client) SendPackage(ctx context.Context, data []byte) error {
 	to, err := g.coordinator(ctx)
 	if err == nil {
 		err = g.retryBusy(ctx, peer.Coordinator, busyTimeout, func() error {
-			_, err := blobs.Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
+			_, err := new(blobs.Client).Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
 			return err
 		})
 	}

@@ -65,7 +65,7 @@ func (c *changedJob) selectUnits(values string) (*Selection, *manifest.Build) {
 	dir := c.t.TempDir()
 	must(c.t, os.WriteFile(filepath.Join(dir, "p.wasm"), []byte("program"), 0o600))
 	text := "name: j\nprogram: p.wasm\nargs: ['${v}']\nreuse: true\nretries: 0\nbundle: 1\nunits: {parameters: {v: " + values + "}}"
-	spec, err := manifest.Read(strings.NewReader(text), "job.yaml", dir, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", dir)
 	must(c.t, err)
 	build, err := spec.Build(c.ID(), time.Now())
 	must(c.t, err)

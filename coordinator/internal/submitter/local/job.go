@@ -40,7 +40,7 @@ func Build(spec *manifest.Spec) (*manifest.Build, *plan.Plan, error) {
 
 // Stage prepares the result of Build for running.
 func Stage(ctx context.Context, build *manifest.Build, p *plan.Plan) (*Job, error) {
-	staged, err := stage.Load(ctx, p, Fetch(build))
+	staged, err := stage.Load(ctx, nil, p, Fetch(build))
 	if err != nil {
 		return nil, err
 	}

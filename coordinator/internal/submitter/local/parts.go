@@ -18,14 +18,14 @@ import (
 // Unit describes a unit for the executor. Its block of a split file is copied to a temporary folder, which release deletes.
 func (j *Job) Unit(ctx context.Context, n uint64) (unit *executor.Unit, release func() error, err error) {
 	if len(j.parts) == 0 {
-		unit, err = j.Staged.Unit(ctx, n)
+		unit, err = j.Staged.Unit(ctx, n, nil)
 		return unit, func() error { return nil }, err
 	}
 	folder, err := tempdir.New("", "blocks")
 	if err != nil {
 		return nil, nil, fmt.Errorf("make a folder for the unit's block: %w", err)
 	}
-	unit, err = j.Staged.UnitFrom(ctx, n, func(whole stage.Fetch) stage.Fetch {
+	unit, err = j.Staged.Unit(ctx, n, func(whole stage.Fetch) stage.Fetch {
 		return func(ctx context.Context, b jobs.Blob) (string, error) {
 			part, isPart := j.parts[b]
 			if !isPart {

@@ -34,7 +34,7 @@ func TestRunReportsOnlyTheLastAttemptOfTheWantedUnits(t *testing.T) {
 	if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), os.WriteFile(filepath.Join(dir, "p"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	spec, err := manifest.Load(path, nil)
+	spec, err := manifest.Options{}.Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}

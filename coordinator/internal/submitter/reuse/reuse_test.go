@@ -55,7 +55,7 @@ func (p *project) selectUnits(units string) *Job {
 	if units == perFile {
 		yaml += "\nargs: ['${file}']"
 	}
-	spec, err := manifest.Read(strings.NewReader(yaml), "job.yaml", p.dir, nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", p.dir)
 	must(p.t, err)
 	p.build, err = spec.Build(jobs.KeyID{1}, time.Now())
 	must(p.t, err)

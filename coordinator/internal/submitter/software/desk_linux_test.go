@@ -117,7 +117,7 @@ func load(t *testing.T, command, packages string) *manifest.Spec {
 	if packages != "" {
 		text += "packages: [" + packages + "]"
 	}
-	spec, err := manifest.Read(strings.NewReader(text), "job.yaml", ".", nil)
+	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", ".")
 	must(t, err)
 	must(t, spec.ResolvePackages(t.Context(), environment.Options{}))
 	return spec

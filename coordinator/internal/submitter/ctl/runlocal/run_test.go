@@ -43,7 +43,7 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 			t.Fatal(err)
 		}
 	}
-	spec, err := manifest.Load(filepath.Join(dir, "job.yaml"), nil)
+	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
