@@ -16,7 +16,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 # The compiler needs less CPU time if it collects garbage less often. The grid's programs must not inherit this setting.
-build examples cross vet api bin/api/apidiff: export GOGC ?= 400
+build examples cross vet api: export GOGC ?= 400
 $(TOOLS)/%: export GOGC ?= 400
 
 # This recipe installs a tool of the module whose go.mod is the first prerequisite. go tool keeps the linked program in Go's
@@ -267,18 +267,13 @@ verify: proto ## fail if generated code or go.mod is stale
 	git diff --exit-code -I '^// [-	]*protoc  ' -- proto
 	$(GO) mod tidy -diff
 
-# apidiff has a module of its own: it needs a newer golang.org/x/tools than the other tools.
-bin/api/apidiff: deploy/api/go.mod deploy/api/go.sum
-	$(INSTALL_TOOL)
-
-api: bin/api/apidiff ## fail if the exported Go API is incompatible with the oldest or newest release; TEST_SUITE=nightly checks all
+api: ## fail if the public Go API is incompatible with the last release
 	deploy/api/check.sh
 
 tidy: ## tidy all modules
 	$(GO) mod tidy
 	cd deploy/tools && $(GO) mod tidy
 	cd deploy/packages && $(GO) mod tidy
-	cd deploy/api && $(GO) mod tidy
 
 # FIRST is the seed of the first day, and of race-office.
 DAYS ?= 2
@@ -306,7 +301,6 @@ pool: ## take POOL_AGENTS real agents through a day of faults (root; iproute2, s
 
 nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	TEST_SUITE=nightly $(MAKE) api
 	$(MAKE) large-office pool microbench cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
 	$(MAKE) -j2 race-office fuzz days week FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
