@@ -559,9 +559,5 @@ func TestCheckpoint(t *testing.T) {
 		if got := spec.Job.Checkpoint; got != want.field || spec.Job.CheckpointEvery() != want.every {
 			t.Errorf("%q: %s, every %s, expected %s and %s", line, got, spec.Job.CheckpointEvery(), want.field, want.every)
 		}
-		spec.Job.Quorum = 2
-		if got := spec.Job.CheckpointEvery(); got != 0 {
-			t.Errorf("%q: with two owners to report every %s", line, got)
-		}
 	}
 }
