@@ -55,7 +55,7 @@ func OpenConfidential(ctx context.Context, o ConfidentialOptions) (*Confidential
 	})
 }
 
-// HasOnlyPublicPackages reports whether the submitter has proven to have all of the job's packages. Only then may LoadFor use an
+// HasOnlyPublicPackages reports whether the submitter has proven to have all of the job's packages. Only then may Load use an
 // installed environment without fetching them.
 func (c *Confidential) HasOnlyPublicPackages() bool {
 	for in := range c.Plan.AllInputs() {

@@ -85,7 +85,8 @@ func TestAnArchivedJobOfSeveralShards(t *testing.T) {
 		t.Errorf("the summary has the stopped units %v, %v", job.StoppedUnits(), err)
 	}
 	for n, reports := range map[uint32]int{0: 2, 1: 0, 2: 1} {
-		if testenv.Must(s.Query().ShardTally(j.shard(n))).GetReports() != uint64(reports) || len(testenv.Must(s.Query().IDs(j.reports(n)))) != reports || !reflect.DeepEqual(j.units(s, n), want[n]) {
+		if testenv.Must(s.Query().ShardTally(j.shard(n))).GetReports() != uint64(reports) ||
+			len(testenv.Must(s.Query().IDs(j.reports(n)))) != reports || !reflect.DeepEqual(j.units(s, n), want[n]) {
 			t.Errorf("shard %d has changed", n)
 		}
 	}

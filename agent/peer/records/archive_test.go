@@ -134,7 +134,8 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	s, j := w.open(o), w.job()
 	retry := w.job(func(m *manifest.Manifest) { *m = *m.RerunOf(j.id, []uint64{1}) })
 	w.add(s, slices.Concat(j.archived(), retry.archived(), []records.Offer{j.offered(j.report())})...)
-	if list := []jobs.JobID{j.id, {1}}; len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(59*time.Minute)))) != 0 || len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(61*time.Minute)))) != 1 {
+	if list := []jobs.JobID{j.id, {1}}; len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(59*time.Minute)))) != 0 ||
+		len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(61*time.Minute)))) != 1 {
 		t.Error("expected the blobs to stay for an hour")
 	}
 	sweep := func(passed time.Duration, live, deleted int) {

@@ -51,7 +51,8 @@ func TestP5CancelBeforeItsManifest(t *testing.T) {
 		if _, err := late.Sync(t.Context(), conn, records.Scope{}, records.Both); err != nil {
 			t.Fatal(err)
 		}
-		if testenv.Must(late.Query().Digest(records.Scope{})) != testenv.Must(knows.Query().Digest(records.Scope{})) || late.Runnable(j.id) == nil || len(liveJobs(late)) != 1 {
+		if testenv.Must(late.Query().Digest(records.Scope{})) != testenv.Must(knows.Query().Digest(records.Scope{})) ||
+			late.Runnable(j.id) == nil || len(liveJobs(late)) != 1 {
 			t.Errorf("after a comparison the job may run: %v", late.Runnable(j.id))
 		}
 	})
@@ -163,7 +164,8 @@ func TestSync(t *testing.T) {
 		p.counts(j.reports(0), 2, 3)
 		p.sync(j.reports(0), records.Both)
 		p.counts(j.reports(0), 3, 3)
-		if testenv.Must(p.a.Query().Digest(j.reports(0))) != testenv.Must(p.b.Query().Digest(j.reports(0))) || testenv.Must(p.a.Query().Digest(records.Scope{})) != testenv.Must(p.b.Query().Digest(records.Scope{})) {
+		if testenv.Must(p.a.Query().Digest(j.reports(0))) != testenv.Must(p.b.Query().Digest(j.reports(0))) ||
+			testenv.Must(p.a.Query().Digest(records.Scope{})) != testenv.Must(p.b.Query().Digest(records.Scope{})) {
 			t.Error("after they were compared both ways their digests differ")
 		}
 	})

@@ -68,7 +68,8 @@ func TestMostStewardsMustAgree(t *testing.T) {
 			}
 			time.Sleep(time.Hour)
 			tally := testenv.Must(o.Store.Query().ShardTally(shard))
-			if len(tally.GetKeepers()) != c.keepers || tally != nil && tally.GetReports() != 5 || testenv.Must(o.Store.Query().Tally(running.ID)) != nil || o.calls.Load() > 40 {
+			if len(tally.GetKeepers()) != c.keepers || tally != nil && tally.GetReports() != 5 ||
+				testenv.Must(o.Store.Query().Tally(running.ID)) != nil || o.calls.Load() > 40 {
 				t.Errorf("%v: tally %v after %d calls", c.reports, tally, o.calls.Load())
 			}
 		})
