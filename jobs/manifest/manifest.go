@@ -140,10 +140,10 @@ func (m *Manifest) Blobs() []jobs.Blob {
 
 // CheckpointEvery returns how often a unit's state is saved; 0: never.
 func (m *Manifest) CheckpointEvery() time.Duration {
-	switch {
-	case m.Checkpoint == NoCheckpoint:
+	switch m.Checkpoint {
+	case NoCheckpoint:
 		return 0
-	case m.Checkpoint == 0:
+	case 0:
 		return DefaultCheckpoint
 	}
 	return m.Checkpoint

@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/testenv"
 )
 
@@ -127,7 +128,7 @@ with tempfile.TemporaryDirectory() as folder, multiprocessing.Pool(1) as pool:
 func TestPython(t *testing.T) {
 	testenv.Nightly(t)
 	request := environment.Request{Packages: []string{"python=3.13"}, Platforms: []string{environment.Platform()}}
-	sets, err := environment.Resolve(t.Context(), request, environment.Options{Download: true, Log: func(line string) { t.Log(line) }})
+	sets, err := environment.Resolve(t.Context(), request, environment.Options{Download: true, Notify: func(n notice.Notice) { t.Log(n.Text) }})
 	must(t, err)
 	prog := &executor.Program{Runtime: executor.RuntimeNative, Memory: 1 << 30, Digest: jobs.Digest{1}}
 	for _, p := range sets[0].Packages {
