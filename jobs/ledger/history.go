@@ -217,16 +217,6 @@ func (l *Ledger) FailedRuns(bundle uint64) map[jobs.AgentID]int {
 	return most
 }
 
-// HasOpenFailure reports whether an open unit of a bundle has failed in the given way.
-func (l *Ledger) HasOpenFailure(bundle uint64, kind jobs.FailureKind) bool {
-	for e := range l.openFailures(bundle) {
-		if e.failure == kind {
-			return true
-		}
-	}
-	return false
-}
-
 // LongestSuccess returns the elapsed time of the slowest successful run, or 0 if there is none. A resumed run also counts the CPU
 // time of its checkpoint. It is available without loading an unloaded ledger.
 func (l *Ledger) LongestSuccess() (longest time.Duration) {

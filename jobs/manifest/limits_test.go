@@ -26,7 +26,7 @@ func TestDefaultLimitsFollowTheGrid(t *testing.T) {
 		{"memory: 1GiB", 8 << 30, limits{1 << 30, time.Hour, false, true}},
 		{"timeout: 24h", 8 << 30, limits{1 << 30, 24 * time.Hour, true, false}},
 	} {
-		spec, err := manifest.Read(strings.NewReader("name: job\ncommand: echo\nunits: 1\n"+c.keys), "job.yaml", t.TempDir(), nil)
+		spec, err := manifest.Options{}.Read(strings.NewReader("name: job\ncommand: echo\nunits: 1\n"+c.keys), "job.yaml", t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2410,7 +2410,6 @@ type SummaryReply struct {
 	Open     uint64                 `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
 	Accepted uint64                 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	Failed   uint64                 `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
-	Conflict uint64                 `protobuf:"varint,4,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	// Accepted units with more than one outcome among their reports.
 	Differs uint64 `protobuf:"varint,5,opt,name=differs,proto3" json:"differs,omitempty"`
 	Sealed  uint64 `protobuf:"varint,6,opt,name=sealed,proto3" json:"sealed,omitempty"`
@@ -2507,13 +2506,6 @@ func (x *SummaryReply) GetAccepted() uint64 {
 func (x *SummaryReply) GetFailed() uint64 {
 	if x != nil {
 		return x.Failed
-	}
-	return 0
-}
-
-func (x *SummaryReply) GetConflict() uint64 {
-	if x != nil {
-		return x.Conflict
 	}
 	return 0
 }
@@ -3435,7 +3427,7 @@ func (x *FailuresReply) GetUnits() []*FailedUnit {
 type FailedUnit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Unit  uint64                 `protobuf:"varint,1,opt,name=unit,proto3" json:"unit,omitempty"`
-	// The last failure; absent: the unit is in conflict.
+	// The last failure.
 	Failure *Failure `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
 	// Attempts that anything was reported of.
 	Attempts uint32 `protobuf:"varint,3,opt,name=attempts,proto3" json:"attempts,omitempty"`
@@ -5252,12 +5244,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"lent_units\x18\x02 \x01(\rR\tlentUnits\x12#\n" +
 	"\rknown_lessees\x18\x03 \x01(\fR\fknownLessees\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\bR\x05count\x12)\n" +
-	"\x10unfinished_units\x18\x05 \x01(\rR\x0funfinishedUnits\"\xfe\a\n" +
+	"\x10unfinished_units\x18\x05 \x01(\rR\x0funfinishedUnits\"\xf2\a\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
-	"\x06failed\x18\x03 \x01(\x04R\x06failed\x12\x1a\n" +
-	"\bconflict\x18\x04 \x01(\x04R\bconflict\x12\x18\n" +
+	"\x06failed\x18\x03 \x01(\x04R\x06failed\x12\x18\n" +
 	"\adiffers\x18\x05 \x01(\x04R\adiffers\x12\x16\n" +
 	"\x06sealed\x18\x06 \x01(\x04R\x06sealed\x12\x12\n" +
 	"\x04dead\x18\a \x01(\x04R\x04dead\x12\x12\n" +
@@ -5283,7 +5274,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\x12)\n" +
 	"\x05count\x18\x1a \x01(\v2\x13.grid.v1.ShardTallyR\x05count\x12\x18\n" +
 	"\akeepers\x18\x1b \x03(\fR\akeepers\x12B\n" +
-	"\x10unfinished_units\x18\x1c \x03(\v2\x17.grid.v1.UnfinishedUnitR\x0funfinishedUnits\"\x84\x01\n" +
+	"\x10unfinished_units\x18\x1c \x03(\v2\x17.grid.v1.UnfinishedUnitR\x0funfinishedUnitsJ\x04\b\x04\x10\x05R\bconflict\"\x84\x01\n" +
 	"\x0eUnfinishedUnit\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12(\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x12.grid.v1.UnitStateR\x05state\x12\x18\n" +
