@@ -100,7 +100,7 @@ func (l *Ledger) ForgetRuling(id jobs.Digest, r *record.Ruling) {
 
 // SetUnavailable replaces the set of reports whose packs are lost. Their successes do not count, so their units are open
 // until another report has them. Their failures and CPU time still count. The set is the caller's own observation and not a
-// record: Join does not copy it.
+// record.
 func (l *Ledger) SetUnavailable(reports map[jobs.Digest]bool) {
 	if maps.Equal(l.unavailable, reports) {
 		return

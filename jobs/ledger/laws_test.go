@@ -21,20 +21,6 @@ func equal(t *rapid.T, what string, a, b *ledger.Ledger) {
 	}
 }
 
-// split draws two sets of records that may overlap.
-func split(t *rapid.T, all []said) (left, right []said) {
-	for _, s := range all {
-		side := rapid.IntRange(0, 2).Draw(t, "side")
-		if side != 1 {
-			left = append(left, s)
-		}
-		if side != 0 {
-			right = append(right, s)
-		}
-	}
-	return left, right
-}
-
 func TestP2AnyOrderTwiceOrOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		terms, all := drawTerms(t), drawSaid(t)
@@ -62,45 +48,6 @@ func TestP2TheSameAgainChangesNothing(t *testing.T) {
 		if got := viewOf(l); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v\n%+v", got, want)
 		}
-	})
-}
-
-func TestP2JoinIsUnion(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		terms, all := drawTerms(t), drawSaid(t)
-		left, right := split(t, all)
-		l := told(t, terms, left)
-		l.Join(told(t, terms, right))
-		equal(t, "join", l, told(t, terms, all))
-	})
-}
-
-func TestP2JoinIsCommutativeAndIdempotent(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		terms, all := drawTerms(t), drawSaid(t)
-		left, right := split(t, all)
-		a, b := told(t, terms, left), told(t, terms, right)
-		a.Join(told(t, terms, right))
-		b.Join(told(t, terms, left))
-		equal(t, "commutative", a, b)
-		a.Join(a)
-		equal(t, "with itself", a, b)
-		a.Join(b)
-		equal(t, "again", a, b)
-	})
-}
-
-func TestP2JoinIsAssociative(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		terms, all := drawTerms(t), drawSaid(t)
-		x, rest := split(t, all)
-		y, z := split(t, rest)
-		a, b, c := told(t, terms, x), told(t, terms, y), told(t, terms, x)
-		a.Join(b) // (x y) z
-		a.Join(told(t, terms, z))
-		b.Join(told(t, terms, z)) // x (y z)
-		c.Join(b)
-		equal(t, "associative", a, c)
 	})
 }
 
@@ -183,26 +130,20 @@ func lease(t *rapid.T, l *ledger.Ledger, bundle uint64, n int) (jobs.Digest, *re
 	return reportID(r), r
 }
 
-func TestExpiryHasTwoEdges(t *testing.T) {
+func TestUnitsAreDeadAfterTheExpiry(t *testing.T) {
 	terms := terms(0)
 	l := ledger.New(terms)
 	for _, c := range []struct {
-		at        time.Duration
-		dead      bool
-		mergeable bool
+		at   time.Duration
+		dead bool
 	}{
-		{-ledger.Skew, false, true},
-		{0, false, true},
-		{1, true, true},
-		{ledger.Skew, true, true},
-		{ledger.Skew + 1, true, false},
+		{-ledger.Skew, false},
+		{0, false},
+		{1, true},
 	} {
 		now := expires.Add(c.at)
 		if got := l.Unit(firstUnit, now).Status == ledger.Dead; got != c.dead || terms.Expired(now) != c.dead {
 			t.Errorf("at %v: dead %v, expected %v", c.at, got, c.dead)
-		}
-		if got := terms.Mergeable(now); got != c.mergeable {
-			t.Errorf("at %v: mergeable %v, expected %v", c.at, got, c.mergeable)
 		}
 	}
 }

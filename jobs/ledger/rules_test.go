@@ -74,11 +74,6 @@ func TestP11ManyReportsOfOneUnit(t *testing.T) {
 	if got := viewOf(told(t, terms(0), all)); !reflect.DeepEqual(got, want) {
 		t.Errorf("in reverse order:\n%+v\n%+v", got, want)
 	}
-	l = told(t, terms(0), all[:200])
-	l.Join(told(t, terms(0), all[100:]))
-	if got := viewOf(l); !reflect.DeepEqual(got, want) {
-		t.Errorf("joined:\n%+v\n%+v", got, want)
-	}
 }
 
 // TestP11ManyReportsOfALargeBundle: whoever speaks again and again of all units of the largest bundle, until some of it

@@ -79,9 +79,6 @@ func (t *Terms) MostAttempts() uint64 { return uint64(t.Retries) + 1 }
 // Expired reports whether the job is past its time for whoever reads.
 func (t *Terms) Expired(now time.Time) bool { return now.After(t.Expires) }
 
-// Mergeable reports whether a peer still takes and keeps the job's records.
-func (t *Terms) Mergeable(now time.Time) bool { return !now.After(t.Expires.Add(Skew)) }
-
 // bundles returns how many bundles the shard has.
 func (t *Terms) bundles() uint64 {
 	n := t.Units / uint64(t.Bundle)

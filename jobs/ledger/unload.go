@@ -102,12 +102,6 @@ func (l *Ledger) load(i uint64) *bundle {
 	return l.bundle(i)
 }
 
-func (l *Ledger) loadAll() {
-	for i := range l.terms.bundles() {
-		l.load(i)
-	}
-}
-
 // reload reads all entries of a page. If a report cannot be read, it drops that report and returns false: the caller must recount.
 func (l *Ledger) reload(p *page) bool {
 	bundles := make([]bundle, p.end-p.first)

@@ -245,7 +245,7 @@ func (b *Board) withHeader(p *gridv1.SleepNotice) *gridv1.SleepNotice {
 	p.Voucher, p.VoucherNotAfter, p.Role, p.Class = signature, v.NotAfter.Unix(), gridv1.Role(v.Role), gridv1.Class(v.Class)
 	p.Address = b.o.Address()
 	if len(p.GetJobs()) > 0 {
-		p.ProgressUntil, p.Revocations = uint32(today()+1+progressDays), uint32(len(b.o.Revocations().All()))
+		p.ProgressUntil = uint32(today() + 1 + progressDays)
 	}
 	return p
 }

@@ -64,7 +64,7 @@ func (s *Service) Waiting() (waiting []WaitingKey, _ error) {
 	return waiting, nil
 }
 
-// errNeedsApproval has the advice in its message, because released programs replace the hint.
+// errNeedsApproval has the advice in its message, because the renewing program replaces the hint.
 func errNeedsApproval(id jobs.KeyID, why string) error {
 	return jobs.Errorf(jobs.Denied, "the key %[1]s %[2]s; to readmit it, the operator runs `gridcoordinator approve %[1]s`", id.Short(), why)
 }

@@ -42,8 +42,6 @@ type SleepNotice struct {
 	Jobs []*NoticedJob `protobuf:"bytes,9,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	// The day of UTC, counted from 1970, on which the jobs' progress stops counting.
 	ProgressUntil uint32 `protobuf:"varint,10,opt,name=progress_until,json=progressUntil,proto3" json:"progress_until,omitempty"`
-	// How many keys were revoked. Peers up to 0.0.1267 ignore the progress after a later revocation; later peers do not read this.
-	Revocations uint32 `protobuf:"varint,11,opt,name=revocations,proto3" json:"revocations,omitempty"`
 	// Of the coordinator: the subnets that its magic packets reach.
 	Reaches []string `protobuf:"bytes,12,rep,name=reaches,proto3" json:"reaches,omitempty"`
 	// The PC has not announced sleep. Its offer is published in advance, in case it gets no chance to do so.
@@ -148,13 +146,6 @@ func (x *SleepNotice) GetJobs() []*NoticedJob {
 func (x *SleepNotice) GetProgressUntil() uint32 {
 	if x != nil {
 		return x.ProgressUntil
-	}
-	return 0
-}
-
-func (x *SleepNotice) GetRevocations() uint32 {
-	if x != nil {
-		return x.Revocations
 	}
 	return 0
 }
@@ -1030,7 +1021,7 @@ var File_grid_v1_night_proto protoreflect.FileDescriptor
 
 const file_grid_v1_night_proto_rawDesc = "" +
 	"\n" +
-	"\x13grid/v1/night.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\"\xb6\x03\n" +
+	"\x13grid/v1/night.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\"\xa7\x03\n" +
 	"\vSleepNotice\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x18\n" +
 	"\avoucher\x18\x02 \x01(\fR\avoucher\x12*\n" +
@@ -1042,10 +1033,9 @@ const file_grid_v1_night_proto_rawDesc = "" +
 	"\x05offer\x18\b \x01(\v2\x12.grid.v1.WakeOfferR\x05offer\x12'\n" +
 	"\x04jobs\x18\t \x03(\v2\x13.grid.v1.NoticedJobR\x04jobs\x12%\n" +
 	"\x0eprogress_until\x18\n" +
-	" \x01(\rR\rprogressUntil\x12 \n" +
-	"\vrevocations\x18\v \x01(\rR\vrevocations\x12\x18\n" +
+	" \x01(\rR\rprogressUntil\x12\x18\n" +
 	"\areaches\x18\f \x03(\tR\areaches\x12\x14\n" +
-	"\x05awake\x18\r \x01(\bR\x05awake\"\xcf\x01\n" +
+	"\x05awake\x18\r \x01(\bR\x05awakeJ\x04\b\v\x10\fR\vrevocations\"\xcf\x01\n" +
 	"\tWakeOffer\x12\x10\n" +
 	"\x03mac\x18\x01 \x01(\fR\x03mac\x12-\n" +
 	"\awindows\x18\x02 \x03(\v2\x13.grid.v1.WakeWindowR\awindows\x12\x14\n" +

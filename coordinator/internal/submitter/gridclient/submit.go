@@ -177,17 +177,13 @@ func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) (Limits, er
 	return g.checkBytes(ctx, size)
 }
 
-// checkBytes asks the coordinator whether it admits so many bytes. An older one rejects the request as invalid, and applies its
-// limit in Submit.
+// checkBytes asks the coordinator whether it admits so many bytes.
 func (g *Client) checkBytes(ctx context.Context, size int64) (Limits, error) {
 	var reply *gridv1.SubmitReply
 	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		reply, err = gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: max(size, 1)}) // Zero means no check.
 		return err
 	})
-	if jobs.KindOf(err) == jobs.Invalid {
-		return Limits{}, nil
-	}
 	return Limits{
 		memory:  reply.GetMaxMemoryBytes(),
 		timeout: time.Duration(reply.GetMaxTimeoutMs()) * time.Millisecond,
