@@ -129,6 +129,13 @@ manual: ## generate the manual's tables of keys, defaults and metrics from the c
 	@# Several packages write to the same page, so they run one at a time.
 	UPDATE_MANUAL=1 $(GO) test -p 1 -count 1 -run '^TestManualHas' $$(git grep -l --untracked '^func TestManualHas' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||')
 
+# The namespaces hide this machine's host name and user from the release's programs.
+.PHONY: save-release
+save-release: ## save the data of the release COMMIT for the tests (Linux; needs clang, lld, wasi-libc, wasm-opt, micromamba)
+	$(if $(COMMIT),,$(error name the release: make save-release COMMIT=...))
+	SAVE_RELEASE=$(COMMIT) USER=$$(id -un) WASI_SYSROOT=$(WASI_SYSROOT) $(GO) test -count 1 -timeout 30m -v -run '^TestSaveRelease$$' \
+		-exec 'unshare --user --map-user=54321 --map-group=54321 --keep-caps --uts' $(E2E)
+
 .PHONY: dashboards dashboard-pictures renderer-test
 dashboards: ## generate the Grafana dashboards from deploy/grafana/generate
 	$(GO) run ./deploy/grafana/generate deploy/grafana/dashboards
