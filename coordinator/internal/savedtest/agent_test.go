@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/testenv"
 )
 
 // savedBlobs returns the paths of the agents' blobs.
@@ -77,7 +78,7 @@ func (g *grid) checkStoredJobs(daemon string, store *records.Store) {
 func (g *grid) checkReports(daemon string, store *records.Store) {
 	for _, name := range []string{"finished", "half"} {
 		var got []string
-		for _, id := range store.IDs(records.Scope{Shard: jobs.ShardID{Job: g.jobID(name)}, Reports: true}) {
+		for _, id := range testenv.Must(store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: g.jobID(name)}, Reports: true})) {
 			got = append(got, id.String())
 		}
 		want := g.Reports[name]
