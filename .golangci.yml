@@ -73,10 +73,6 @@ linters:
       # A simulation copies state folders of its own.
       - path: coordinator/internal/gridtest/
         linters: [gosec]
-      # A test sees a read error of the record store as a wrong answer, so it may use the lookups without an error result.
-      - path: (_test\.go|coordinator/internal/gridtest/)
-        linters: [staticcheck]
-        text: "SA1019: .* is deprecated: Use (Query\\.|RunnableJobs)"
       # A Problem is what is wrong with a file; that it can be returned as an error is beside the point.
       - linters: [errname]
         path: jobs/(manifest|yamlfile)/problem\.go

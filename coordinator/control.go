@@ -308,7 +308,7 @@ func problems(h health) []string {
 		h.unreachable, program.Count(h.agents, "agent"))
 	add(h.draining > 0, "%d of %s draining: such agents store no new data, for example on a metered network", h.draining, program.Count(h.agents, "agent"))
 	add(h.drained > 0, "%d of %s drained: such agents take no work or data until gridctl undrain", h.drained, program.Count(h.agents, "agent"))
-	add(h.tooOld > 0, "on %d of %s, %s; gridctl nodes names them", h.tooOld, program.Count(h.agents, "agent"), why.TooOld.Text)
+	add(h.tooOld > 0, "on %d of %s, %s; gridctl nodes names them, and has the remedy", h.tooOld, program.Count(h.agents, "agent"), why.TooOld.Text)
 	add(h.sleep != "", "%s: %s; gridctl nodes --all -o wide marks them with sleep_timeout", h.sleep, timing.KeepAwakeRemedy)
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))

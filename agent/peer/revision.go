@@ -11,5 +11,9 @@ const (
 	OldestRelease  = "0.0.2103"
 )
 
+// HasOldProtocol reports whether a member is below OldestRevision. It stays in the pool, so that it can be upgraded, but it is not
+// asked for records, notices or wakes.
+func (m Member) HasOldProtocol() bool { return m.Revision < OldestRevision }
+
 // CheckInEvery is the longest time between two check-ins of an agent that can reach the coordinator.
 const CheckInEvery = 15 * time.Minute

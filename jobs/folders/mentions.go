@@ -27,8 +27,8 @@ var (
 	furtherElement = lazy.Regexp(`^["'](\)?\s*[/+]|,\s*[^\d\s=,()][^=,()]*[(,)])`)
 )
 
-// Creations returns the statements of some code that create folders.
-func Creations(code string) []string {
+// findCreations returns the statements of some code that create folders.
+func findCreations(code string) []string {
 	if !mayCreate(code) {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (m *mentions) addCompletePath(text string) {
 
 // addCreations records the statements of some code that create folders, and appends them to all.
 func (m *mentions) addCreations(code string, all *strings.Builder) {
-	for _, statement := range Creations(code) {
+	for _, statement := range findCreations(code) {
 		all.WriteString(statement + "\n")
 		m.createsComputed = m.createsComputed || !literalCreation().MatchString(statement)
 		ofTarget := created | mustBeNew

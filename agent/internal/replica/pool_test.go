@@ -205,17 +205,3 @@ func must(t interface{ Fatal(...any) }, errs ...error) {
 		t.Fatal(err)
 	}
 }
-
-// poolWithRemotePC returns a blob, and a PC that is its holder only by peer.LegacyHolders.
-func poolWithRemotePC() (p *fakePool, b jobs.Blob, remote jobs.AgentID) {
-	p = newPool(30)
-	b = p.blob(1)
-	remote = p.ranked(b)[29].id
-	for i := range p.members {
-		m := &p.members[i]
-		if m.Address, m.Revision = "10.0.0.1:1", peer.Revision; m.ID == remote {
-			m.Address = "10.0.9.1:1"
-		}
-	}
-	return p, b, remote
-}

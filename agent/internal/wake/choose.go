@@ -166,7 +166,7 @@ func newRelayIndex(s Situation) *relayIndex {
 	for _, m := range s.Members {
 		address, err := netip.ParseAddrPort(m.Address)
 		switch {
-		case err != nil:
+		case err != nil || m.HasOldProtocol():
 		case m.ID == s.Self:
 			x.members, x.addresses = slices.Insert(x.members, 0, m), slices.Insert(x.addresses, 0, address.Addr())
 		case m.Reachable || m.Role == peer.Coordinator:

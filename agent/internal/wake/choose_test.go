@@ -35,7 +35,7 @@ func sleeper(n int) *Notice {
 }
 
 func member(n int, address string) peer.Member {
-	return peer.Member{ID: id(n), Address: address + ":7745", Role: peer.Agent, Reachable: true}
+	return peer.Member{ID: id(n), Address: address + ":7745", Role: peer.Agent, Reachable: true, Revision: peer.Revision}
 }
 
 // scene is an awake steward with the ID 100, and the sleeping PCs 0 to 7.
@@ -132,6 +132,7 @@ func TestChooseWhom(t *testing.T) {
 		"right platform":  {func(s *scene) { native(s); s.Notices[4].Offer.NativePlatform = "win-64" }, []int{4}},
 		"a new job":       {func(s *scene) { s.Purpose, s.Work = TakeJob, Work{} }, []int{0, 1, 2}},
 		"no route":        {func(s *scene) { s.Members[0] = member(100, "10.0.2.2") }, nil},
+		"a too old relay": {func(s *scene) { s.Members[0].Revision = peer.OldestRevision - 1 }, nil},
 		"another's route": {func(s *scene) { s.Members = []peer.Member{member(100, "10.0.2.2"), member(0, "10.0.1.10")} }, []int{1}},
 		"forwarded": {func(s *scene) {
 			s.Members[0] = member(100, "10.0.2.2")

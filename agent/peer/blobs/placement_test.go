@@ -93,7 +93,6 @@ func TestAReceiverCannotKeepAPutOpen(t *testing.T) {
 		"with answers alone": {func() *fake {
 			return &fake{put: hang, progress: func() (*gridv1.PutProgressReply, error) { return &gridv1.PutProgressReply{}, nil }}
 		}, blobs.MaxStall},
-		"as an older release": {func() *fake { return &fake{put: hang, progress: olderRelease} }, blobs.MaxStall},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
@@ -106,10 +105,6 @@ func TestAReceiverCannotKeepAPutOpen(t *testing.T) {
 			})
 		})
 	}
-}
-
-func olderRelease() (*gridv1.PutProgressReply, error) {
-	return nil, jobs.Errorf(jobs.Unsupported, "unknown method Progress")
 }
 
 func TestProgressIsOnlyOfTheCallersOwnPut(t *testing.T) {

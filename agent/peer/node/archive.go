@@ -32,7 +32,7 @@ func (n *Node) syncedJobs(with peer.Member) {
 }
 
 // MayLackArchivedJobs reports whether this peer has yet to catch up with the archives of others after an absence.
-func (n *Node) MayLackArchivedJobs() bool { return n.absences.Load() > 0 && len(n.others()) > 0 }
+func (n *Node) MayLackArchivedJobs() bool { return n.absences.Load() > 0 && len(n.syncPeers()) > 0 }
 
 // doubtJob makes the spreader ask its informants at once about an old job that this peer has just learned. Its source may have been
 // away too, and the job may be among the archived ones that this peer lacks.
@@ -66,7 +66,7 @@ func (n *Node) keepArchive(ctx context.Context) {
 		}
 		absences := n.absences.Load()
 		if absences > 0 {
-			sources = append(sources, informants(n.shuffledOthers())...)
+			sources = append(sources, informants(n.syncPeers())...)
 		} else if time.Now().Before(due) {
 			continue
 		}

@@ -183,7 +183,7 @@ func (n *Node) publishReach() {
 // bestInformed returns the other members: the coordinator, then the always-on agents, then the PCs, each in
 // random order.
 func (n *Node) bestInformed() []peer.Member {
-	peers := n.shuffledOthers()
+	peers := n.syncPeers()
 	slices.SortStableFunc(peers, func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })
 	return peers
 }

@@ -79,7 +79,7 @@ func (n *Node) Woke() {
 // Behind reports whether this peer waits for another to tell it which jobs ended while it was off or slept (P5). That it has
 // called some is not enough: after a power cut gossip lists the dead for minutes. Who sees nobody does not wait, unless it may
 // be away from its pool.
-func (n *Node) Behind() bool { return !n.caughtUp.Load() && (n.roams.Load() || len(n.others()) > 0) }
+func (n *Node) Behind() bool { return !n.caughtUp.Load() && (n.roams.Load() || len(n.syncPeers()) > 0) }
 
 func (n *Node) keepSpreading(ctx context.Context) {
 	s := newSpreader(n)
@@ -124,7 +124,7 @@ func (n *Node) keepSpreading(ctx context.Context) {
 
 // round compares everything and returns when to do it again.
 func (s *spreader) round(ctx context.Context) time.Duration {
-	others := s.node.shuffledOthers()
+	others := s.node.syncPeers()
 	if len(others) == 0 {
 		return lookEvery
 	}
@@ -148,9 +148,9 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 		return errands
 	}
 	s.relayed = true
-	others := s.node.others()
-	for _, i := range rand.Perm(len(others))[:min(len(others), relayFanout)] {
-		errands[others[i]] = append(errands[others[i]], jobsErrand)
+	others := s.node.syncPeers()
+	for _, m := range others[:min(len(others), relayFanout)] {
+		errands[m] = append(errands[m], jobsErrand)
 	}
 	return errands
 }
@@ -187,14 +187,15 @@ func informants(others []peer.Member) (ask []peer.Member) {
 
 func (s *spreader) informantErrands() map[peer.Member][]errand {
 	errands := map[peer.Member][]errand{}
-	for _, m := range informants(s.node.shuffledOthers()) {
+	for _, m := range informants(s.node.syncPeers()) {
 		errands[m] = []errand{jobsErrand}
 	}
 	return errands
 }
 
-func (n *Node) shuffledOthers() []peer.Member {
-	others := n.others()
+// syncPeers returns the other members with which this peer can sync, in random order.
+func (n *Node) syncPeers() []peer.Member {
+	others := slices.DeleteFunc(n.others(), peer.Member.HasOldProtocol)
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return others
 }

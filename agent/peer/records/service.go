@@ -45,7 +45,9 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 	if err != nil {
 		return nil, err
 	}
-	reply := &gridv1.SyncReply{Equal: theirs == ours, NowMs: s.store.o.Clock().UnixMilli()}
+	// Such a caller gets only the time and the revocations. It is a clock probe, or is too old and would send all archived jobs each time.
+	comparesNothing := !scope.Reports && !req.GetScope().GetUnarchived()
+	reply := &gridv1.SyncReply{Equal: comparesNothing || theirs == ours, NowMs: s.store.o.Clock().UnixMilli()}
 	revoked := s.store.Revoked().Digest()
 	reply.Revoked = revoked[:]
 	if !reply.GetEqual() {

@@ -235,3 +235,17 @@ func TestMalformedAnswers(t *testing.T) {
 		}
 	})
 }
+
+func TestTooOldPeerGetsOnlyTheTimeAndTheRevocations(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		s := n.store()
+		n.add(s, n.job().offer)
+		client := gridv1.NewRecordsClient(n.dial(n.agents[0], n.serve("10.0.0.2", n.agents[1], records.NewService(s))))
+		for _, isCurrent := range []bool{true, false} {
+			reply, err := client.Sync(t.Context(), &gridv1.SyncRequest{Scope: &gridv1.Scope{Unarchived: isCurrent}, Digest: make([]byte, 32)})
+			if err != nil || reply.GetEqual() == isCurrent || len(reply.GetIds()) > 0 != isCurrent || reply.GetNowMs() == 0 || len(reply.GetRevoked()) == 0 {
+				t.Errorf("current caller: %t; got %v, %v", isCurrent, reply, err)
+			}
+		}
+	})
+}

@@ -31,10 +31,9 @@ func TestLifetimesAfterTheMaximumIsLowered(t *testing.T) {
 		job  *theJob
 		hint string // empty if the job is accepted
 	}{
-		"the maximum":               {keptFor(7 * day), ""},
-		"a second more":             {keptFor(7*day + time.Second), shorten},
-		"an older client's default": {keptFor(14 * day), "set keep: 7d in job.yaml, or pass that to --keep; if you set no lifetime, upgrade"},
-		"a retry":                   {retry(func(*theJob) {}), ""},
+		"the maximum":   {keptFor(7 * day), ""},
+		"a second more": {keptFor(7*day + time.Second), shorten},
+		"a retry":       {retry(func(*theJob) {}), ""},
 		"a verification": {retry(func(j *theJob) {
 			j.manifest = *original.manifest.CheckOf(original.id(t), []uint64{1}, []jobs.AgentID{{1}})
 		}), ""},

@@ -297,7 +297,7 @@ func (s *stewards) compares(ctx context.Context, member *gossip.Gossip, dialer *
 		}
 		conn, err := dialer.Conn(m.Address, m.ID)
 		if err == nil {
-			_, err = gridv1.NewRecordsClient(conn).Sync(ctx, &gridv1.SyncRequest{Scope: &gridv1.Scope{}, Digest: *digest})
+			_, err = gridv1.NewRecordsClient(conn).Sync(ctx, &gridv1.SyncRequest{Scope: &gridv1.Scope{Unarchived: true}, Digest: *digest})
 		}
 		if err != nil && ctx.Err() == nil {
 			s.g.t.Logf("compare records with the coordinator: %v", err) // it may be off

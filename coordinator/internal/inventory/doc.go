@@ -11,7 +11,7 @@
 //
 // The answer to a check-in drains an agent that is too old (isTooOld). Such an agent stays in the pool, because it needs the other
 // members to download its upgrade. Its first check-in after the upgrade ends that drain, but not an operator's. A coordinator that is
-// restored to a state from before the drain takes it for an operator's, and it then lasts until gridctl undrain.
+// restored may be unable to tell the two apart. It then takes the drain for an operator's, which lasts until gridctl undrain.
 //
 // # Replaced machines
 //

@@ -29,25 +29,33 @@ func (s *Service) decisionTime() time.Time {
 	return time.Now()
 }
 
-// isTooOld reports whether an agent is known to be older than peer.OldestRelease. A build without a version number does not
-// count, and neither does 0.0.0, which comes from a source archive or a shallow clone.
-func isTooOld(d *gridv1.MachineDetails) bool {
-	order, err := release.Compare(d.GetVersion(), peer.OldestRelease)
-	hasOldVersion := err == nil && order < 0 && d.GetVersion() != "0.0.0"
-	return hasOldVersion || d != nil && d.GetRevision() < peer.OldestRevision
+// isTooOld reports whether an agent is known to be older than peer.OldestRelease. Its version counts only if the coordinator's own is
+// not old too: a copy of the source in a new repository numbers its builds from 0.0.1.
+func isTooOld(d *gridv1.MachineDetails, ownVersion string) bool {
+	return isOldVersion(d.GetVersion()) && !isOldVersion(ownVersion) || d != nil && d.GetRevision() < peer.OldestRevision
+}
+
+// isOldVersion is false for a build without a number, and for 0.0.0, which comes from a source archive or a shallow clone.
+func isOldVersion(version string) bool {
+	order, err := release.Compare(version, peer.OldestRelease)
+	return err == nil && order < 0 && version != "0.0.0"
 }
 
 // reconcileDrain updates an entry with the setting that its agent reports. A drained agent stays so, unless an undrain from after
 // the last rollback has yet to reach it. An agent cannot undrain itself.
 //
-// While an agent may be drained because of its version, its setting shows nothing about the operator's, and is ignored.
-func reconcileDrain(e *gridv1.MachineEntry, reported bool, restoredAt time.Time) {
+// While an agent may be drained because of its version, its setting shows nothing about the operator's, and is ignored. That ends
+// with a rollback, unless the agent is still too old: an operator may have drained it after an upgrade that is now forgotten.
+func reconcileDrain(e *gridv1.MachineEntry, reported, tooOld bool, restoredAt time.Time) {
+	forVersion := e.DrainedForVersion != nil && (tooOld || e.GetDrainedForVersion() == restoredAt.Unix())
 	forgotten := e.GetDrainConfirmed() || time.Unix(0, e.GetDrainChanged()).Before(restoredAt)
-	if !e.GetDrainedForVersion() && (e.Drained == nil || reported && forgotten) {
+	if !forVersion && (e.Drained == nil || reported && forgotten) {
 		e.Drained = new(reported)
 	}
-	e.DrainedForVersion = isTooOld(e.GetDetails()) || e.GetDrainedForVersion() && reported
-	e.DrainConfirmed = e.GetDrained() == reported && !e.GetDrainedForVersion()
+	if e.DrainedForVersion = nil; tooOld || forVersion && reported {
+		e.DrainedForVersion = new(restoredAt.Unix())
+	}
+	e.DrainConfirmed = e.GetDrained() == reported && e.DrainedForVersion == nil
 }
 
 // unconfirmedDrains returns the IDs of the machines that are drained and have not reported so, one after the other.

@@ -29,7 +29,7 @@ func TestReconcileDrain(t *testing.T) {
 		"an agent claims to be in service": {new(true), true, false, never, true},
 	} {
 		e := &gridv1.MachineEntry{Drained: test.stored, DrainConfirmed: test.confirmed, DrainChanged: 2}
-		reconcileDrain(e, test.reported, test.restoredAt)
+		reconcileDrain(e, test.reported, false, test.restoredAt)
 		if e.GetDrained() != test.want || e.GetDrainConfirmed() != (test.want == test.reported) {
 			t.Errorf("%s: %v", name, e)
 		}
@@ -42,15 +42,18 @@ func TestOnlyAKnownOldAgentIsTooOld(t *testing.T) {
 		"0.0.2103": false, "0.0.10000": false, "0.1.0": false, "1.0.1": false,
 		"0.0.0": false, "": false, "unknown": false, "(devel)": false, "v0.0.0-20270105120000-886266820000": false,
 	} {
-		if got := isTooOld(&gridv1.MachineDetails{Version: version, Revision: 7}); got != want {
+		if got := isTooOld(&gridv1.MachineDetails{Version: version, Revision: 7}, "0.0.2200"); got != want {
 			t.Errorf("version %q: got %t", version, got)
 		}
-		if !isTooOld(&gridv1.MachineDetails{Version: version, Revision: 6}) {
+		if !isTooOld(&gridv1.MachineDetails{Version: version, Revision: 6}, "0.0.3") {
 			t.Errorf("version %q of revision 6 is not too old", version)
 		}
 	}
-	if isTooOld(nil) {
+	if isTooOld(nil, "0.0.2200") {
 		t.Error("a machine without details is too old")
+	}
+	if isTooOld(&gridv1.MachineDetails{Version: "0.0.2", Revision: 7}, "0.0.3") {
+		t.Error("a build of a new repository is too old for a coordinator from that repository")
 	}
 }
 
@@ -60,9 +63,9 @@ func TestDrainOfAnOldAgentLeavesTheOperatorsSetting(t *testing.T) {
 		e, restoredAt := &gridv1.MachineEntry{}, rapid.SampledFrom([]time.Time{{}, time.Unix(1, 0)}).Draw(t, "restored")
 		var isDrained, operatorWants bool
 		checkIn := func(t *rapid.T) (answer bool) {
-			e.Details = &gridv1.MachineDetails{Revision: 7, Version: rapid.SampledFrom([]string{"0.0.1935", "0.0.2103"}).Draw(t, "version")}
-			reconcileDrain(e, isDrained, restoredAt)
-			return e.GetDrained() || isTooOld(e.GetDetails())
+			tooOld := rapid.Bool().Draw(t, "too old")
+			reconcileDrain(e, isDrained, tooOld, restoredAt)
+			return e.GetDrained() || tooOld
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"check-in":    func(t *rapid.T) { isDrained = checkIn(t) },
@@ -78,6 +81,18 @@ func TestDrainOfAnOldAgentLeavesTheOperatorsSetting(t *testing.T) {
 			},
 		})
 	})
+}
+
+// The backup is from the time when the agent was too old. If it has been upgraded since, its drain may be an operator's.
+func TestRestoreLiftsNoDrainOfAnUpgradedAgent(t *testing.T) {
+	for _, stillTooOld := range []bool{true, false} {
+		e := &gridv1.MachineEntry{}
+		reconcileDrain(e, false, true, time.Time{})
+		reconcileDrain(e, true, stillTooOld, time.Unix(5, 0))
+		if reconcileDrain(e, true, false, time.Unix(5, 0)); e.GetDrained() == stillTooOld {
+			t.Errorf("too old at the restore: %t; the entry is %v", stillTooOld, e)
+		}
+	}
 }
 
 func TestCheckInsAreLimitedForEachKey(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -24,6 +25,9 @@ import (
 
 // maxDetail bounds each text that an agent reports, in bytes. It fits any host name.
 const maxDetail = 255
+
+// stampRevision is the first revision whose agents stored stamps. The answer of an earlier one cannot rule out a rollback.
+const stampRevision = 2
 
 var bucketMachines = []byte("machines") // agent ID → MachineEntry
 
@@ -34,6 +38,7 @@ type Service struct {
 	node      *node.Node
 	store     *records.Store
 	name      string
+	version   string // of this coordinator
 	log       *slog.Logger
 	instances instances
 	limits    limits // of agents' check-ins and submitters' findings
@@ -59,14 +64,14 @@ func New(
 ) (*Service, error) {
 	s := &Service{
 		node: n, store: n.Store, name: n.NamedAddress(), rollback: detector, retire: retire, onCheckIn: onCheckIn,
-		log: log.With("component", "inventory"), namesakesChanged: make(chan struct{}, 1),
+		log: log.With("component", "inventory"), namesakesChanged: make(chan struct{}, 1), version: program.VersionOf("gridcoordinator").Version,
 	}
 	if err := s.load(); err != nil {
 		return nil, err
 	}
 	witnesses := map[jobs.AgentID]bool{}
 	for _, m := range s.Machines() {
-		if m.GetEntry().GetAddress() != "" { // It has checked in.
+		if e := m.GetEntry(); e.GetAddress() != "" && e.GetDetails().GetRevision() >= stampRevision { // It has checked in.
 			witnesses[jobs.AgentID(m.GetId())] = true
 		}
 	}
@@ -188,7 +193,7 @@ func (s *Service) WithLeft() []*gridv1.EnrolledMachine {
 	s.mu.Lock()
 	for id, entry := range s.entries {
 		m := add(id)
-		m.Entry, m.Class, m.Owner, m.TooOld = entry, entry.GetClass(), entry.GetOwner(), isTooOld(entry.GetDetails())
+		m.Entry, m.Class, m.Owner, m.TooOld = entry, entry.GetClass(), entry.GetOwner(), isTooOld(entry.GetDetails(), s.version)
 	}
 	s.mu.Unlock()
 	for _, who := range s.store.Certified() {
@@ -201,7 +206,7 @@ func (s *Service) WithLeft() []*gridv1.EnrolledMachine {
 		if member.Role == peer.Agent {
 			m := add(member.ID)
 			m.Class, m.On = gridv1.Class(member.Class), true
-			m.TooOld = m.GetTooOld() || member.Revision < peer.OldestRevision // The first release never checks in.
+			m.TooOld = m.GetTooOld() || member.HasOldProtocol() // Version 0.0.723 never checks in.
 		}
 	}
 	revoked := s.node.Revocations()

@@ -31,6 +31,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	}
 	stamp := s.rollback.Observe(who.ID, req.GetStamp())
 	details := sanitize(req.GetDetails())
+	tooOld := isTooOld(details, s.version)
 	req.Details = details
 	upgrade := s.onCheckIn(who.ID, req)
 	if previous := s.instances.checkIn(who.ID, req.GetInstance(), details.GetHost(), req.GetAddress()); previous != "" {
@@ -49,7 +50,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 		if !details.GetWake() {
 			e.UnansweredWakes = 0
 		}
-		reconcileDrain(e, req.GetDrained(), s.rollback.RestoredAt())
+		reconcileDrain(e, req.GetDrained(), tooOld, s.rollback.RestoredAt())
 	})
 	if err != nil { // a full disk must not keep the new gossip key from agents
 		s.log.Warn("cannot update the inventory", "agent", who.ID, "err", err)
@@ -64,9 +65,10 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
+	// A drain whose reason is not stored would later be taken for an operator's.
+	drained := entry.GetDrained() || tooOld && s.Entry(who.ID) != nil && s.Entry(who.ID).DrainedForVersion != nil
 	reply := &gridv1.CheckInReply{
-		Drained:   entry.GetDrained() || isTooOld(details),
-		PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp, Upgrade: upgrade,
+		Drained: drained, PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp, Upgrade: upgrade,
 	}
 	if req.GetLeft() { // Last, so that the agent does not get the gossip key that this makes.
 		err := s.retire(ctx, who)

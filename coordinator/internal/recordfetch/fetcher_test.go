@@ -61,6 +61,7 @@ type fakePeer struct {
 	id        byte
 	has       int
 	perRecord time.Duration
+	tooOld    bool              // It answers a listing with records.
 	hangsAt   int               // after so many records; 0: never
 	repeats   *gridv1.PullReply // is its endless answer
 	listed    int
@@ -82,7 +83,7 @@ func (s *fakeStream) CloseSend() error { return nil }
 
 func (s *fakeStream) SendMsg(m any) error {
 	req, p := m.(*gridv1.PullRequest), s.peer
-	lists := req.GetListing() != nil
+	lists := req.GetListing() != nil && !p.tooOld
 	for _, o := range offers()[len(req.GetListing().GetCursor()):p.has] {
 		id := o.Envelope.ID()
 		if lists {
@@ -172,6 +173,14 @@ func TestRefusedRecordIsFetchedAgain(t *testing.T) {
 		f.sink.refuses = jobs.Digest{}
 		f.expect("accepted", p, 3, 1)
 		f.expect("afterwards", p, 0, 0)
+	})
+}
+
+func TestTooOldPeerDoesNotCountAsEmpty(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		if err := f.fetch(&fakePeer{has: 3, tooOld: true}); jobs.KindOf(err) != jobs.Unsupported {
+			t.Errorf("got %v", err)
+		}
 	})
 }
 

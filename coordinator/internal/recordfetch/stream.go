@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -50,6 +51,9 @@ type listing struct {
 }
 
 func (l *listing) add(reply *gridv1.PullReply) error {
+	if len(reply.GetRecords()) > 0 { // Otherwise its list would count as empty.
+		return jobs.Errorf(jobs.Unsupported, "the peer is older than %s, and cannot list its records", peer.OldestRelease)
+	}
 	if l.ended || len(l.ids)+len(reply.GetIds()) > maxListed {
 		return errEndless("too long a list")
 	}

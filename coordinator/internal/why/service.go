@@ -122,12 +122,18 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 	}
 	asks.Wait()
 	leases, problems := s.o.Leases(), problemsByAgent(agents, machines)
+	tooOld := map[jobs.AgentID]bool{}
+	for _, m := range machines {
+		tooOld[jobs.AgentID(m.GetId())] = m.GetTooOld()
+	}
 	s.lacking.forgetEnded(s.o.Store)
 	for j, job := range list {
 		obstacles, excluded := map[jobs.AgentID]gridv1.Obstacle{}, s.o.Excluded(job)
 		for i, m := range agents {
 			if !job.Manifest.Group.Admits(m.ID) { // It may not answer.
 				answers[i][j] = gridv1.Obstacle_OBSTACLE_GROUP
+			} else if tooOld[m.ID] {
+				answers[i][j] = gridv1.Obstacle_OBSTACLE_VERSION
 			}
 			s.lacking.record(job.ID, m.ID, answers[i][j])
 			obstacles[m.ID] = classify(answers[i][j], m, job.ID, leases[m.ID], excluded[m.ID])

@@ -19,16 +19,14 @@ import (
 func TestCountCombinesAnswersAndSummaries(t *testing.T) {
 	const suspect, faulty = gridv1.AgentHealth_AGENT_HEALTH_SUSPECT, gridv1.AgentHealth_AGENT_HEALTH_FAULTY
 	for name, test := range map[string]struct {
-		answer       gridv1.Obstacle
-		health       gridv1.AgentHealth
-		noCores, old bool
-		want         string
+		answer  gridv1.Obstacle
+		health  gridv1.AgentHealth
+		noCores bool
+		want    string
 	}{
 		"healthy":               {want: "none"},
-		"old agent":             {old: true, want: "none"},
 		"hangs with a lease":    {answer: gridv1.Obstacle_OBSTACLE_NO_ANSWER, want: "no_answer"},
 		"faulty":                {health: faulty, want: "units_fail"},
-		"faulty, old agent":     {health: faulty, old: true, want: "units_fail"},
 		"faulty, owner present": {health: faulty, noCores: true, want: "units_fail"},
 		"faulty, reinstalling":  {health: faulty, answer: gridv1.Obstacle_OBSTACLE_INSTALLING, want: "units_fail"},
 		"faulty, disk full":     {health: faulty, answer: gridv1.Obstacle_OBSTACLE_DISK, want: "disk"},
@@ -40,9 +38,6 @@ func TestCountCombinesAnswersAndSummaries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pool := jobtest.NewPool(t, 1)
 			job, agent := pool.Admit("job", nil), pool.Agents()[0]
-			if !test.old {
-				agent.Revision = peer.Revision
-			}
 			if test.noCores {
 				agent.Cores = 0
 			}

@@ -550,8 +550,9 @@ type MachineEntry struct {
 	Namesakes [][]byte `protobuf:"bytes,13,rep,name=namesakes,proto3" json:"namesakes,omitempty"`
 	// When an operator last cleared the faults, in seconds since 1970. Stewards of earlier jobs add no more.
 	FaultsCleared int64 `protobuf:"varint,14,opt,name=faults_cleared,json=faultsCleared,proto3" json:"faults_cleared,omitempty"`
-	// The coordinator has drained the agent because it was too old, and the agent has not reported the end of that drain.
-	DrainedForVersion bool `protobuf:"varint,15,opt,name=drained_for_version,json=drainedForVersion,proto3" json:"drained_for_version,omitempty"`
+	// Present if the coordinator has drained the agent because it was too old, until the agent reports the end of that drain. The
+	// value is the time of the coordinator's last rollback before then, in seconds since 1970.
+	DrainedForVersion *int64 `protobuf:"varint,15,opt,name=drained_for_version,json=drainedForVersion,proto3,oneof" json:"drained_for_version,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -684,11 +685,11 @@ func (x *MachineEntry) GetFaultsCleared() int64 {
 	return 0
 }
 
-func (x *MachineEntry) GetDrainedForVersion() bool {
-	if x != nil {
-		return x.DrainedForVersion
+func (x *MachineEntry) GetDrainedForVersion() int64 {
+	if x != nil && x.DrainedForVersion != nil {
+		return *x.DrainedForVersion
 	}
-	return false
+	return 0
 }
 
 // MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
@@ -2405,7 +2406,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x05stamp\x18\x05 \x01(\fR\x05stamp\x12\x1f\n" +
 	"\vkey_revoked\x18\x06 \x01(\bR\n" +
 	"keyRevoked\x12/\n" +
-	"\aupgrade\x18\a \x01(\v2\x15.grid.v1.UpgradeOfferR\aupgrade\"\xc7\x04\n" +
+	"\aupgrade\x18\a \x01(\v2\x15.grid.v1.UpgradeOfferR\aupgrade\"\xe4\x04\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -2422,10 +2423,11 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x10unanswered_wakes\x18\v \x01(\rR\x0funansweredWakes\x123\n" +
 	"\x15measured_disturbances\x18\f \x03(\tR\x14measuredDisturbances\x12\x1c\n" +
 	"\tnamesakes\x18\r \x03(\fR\tnamesakes\x12%\n" +
-	"\x0efaults_cleared\x18\x0e \x01(\x03R\rfaultsCleared\x12.\n" +
-	"\x13drained_for_version\x18\x0f \x01(\bR\x11drainedForVersionB\n" +
+	"\x0efaults_cleared\x18\x0e \x01(\x03R\rfaultsCleared\x123\n" +
+	"\x13drained_for_version\x18\x0f \x01(\x03H\x01R\x11drainedForVersion\x88\x01\x01B\n" +
 	"\n" +
-	"\b_drained\"\xe1\x01\n" +
+	"\b_drainedB\x16\n" +
+	"\x14_drained_for_version\"\xe1\x01\n" +
 	"\fMachineFault\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x19\n" +
 	"\bjob_name\x18\x02 \x01(\tR\ajobName\x12\x14\n" +

@@ -340,7 +340,7 @@ type Scope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Shard uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
-	// Always set without a job, and not read. Without it, a peer of 0.0.2103 also compares the archived jobs.
+	// Without a job: a Sync compares the jobs that are not archived. Without this, it compares nothing.
 	Unarchived    bool `protobuf:"varint,3,opt,name=unarchived,proto3" json:"unarchived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -25,6 +25,8 @@ func TestNodesSaysWhyAnOldAgentIsDrained(t *testing.T) {
 		if all.mustMention(d.t, reason); strings.Count(all.stdout, "on,drained") != 1 || strings.Count(all.stdout, "too_old") != 1 {
 			t.Errorf("the list is:\n%s", all.stdout)
 		}
+		d.submitHanging()
+		d.expect(exitDone, "gridctl why study").mustMention(d.t, "gridagent is too old")
 		install("0.0.0")
 		for _, command := range []string{"gridctl nodes", "gridctl nodes --all"} {
 			if r := operator.expect(exitDone, command); strings.Contains(r.stdout+r.stderr, "drain") {

@@ -156,14 +156,15 @@ func (g *Client) coordinator(ctx context.Context) (blobs.Peer, error) {
 
 // coordinatorMember returns the coordinator as the pool sees it.
 func (g *Client) coordinatorMember() (peer.Member, error) {
-	for _, m := range g.Members() {
-		if m.Role == peer.Coordinator && m.Revision < peer.OldestRevision {
-			return peer.Member{}, jobs.Errorf(jobs.Unsupported, "the coordinator is older than %s, which this gridctl needs", peer.OldestRelease)
-		} else if m.Role == peer.Coordinator {
-			return m, nil
-		}
+	members := g.Members()
+	switch i := slices.IndexFunc(members, func(m peer.Member) bool { return m.Role == peer.Coordinator }); {
+	case i < 0:
+		return peer.Member{}, jobs.Errorf(jobs.Unavailable, "it is not in the pool")
+	case members[i].HasOldProtocol():
+		return peer.Member{}, jobs.Errorf(jobs.Unsupported, "the coordinator is older than %s, which this gridctl needs", peer.OldestRelease)
+	default:
+		return members[i], nil
 	}
-	return peer.Member{}, jobs.Errorf(jobs.Unavailable, "it is not in the pool")
 }
 
 // needsCoordinator explains an error that may come from the coordinator's absence or version.

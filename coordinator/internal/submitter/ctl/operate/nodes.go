@@ -58,7 +58,7 @@ type nodeView struct {
 func listNodes(ctx context.Context, con *console.Console, g *gridclient.Client) error {
 	d, agents, cores := nodesData(g.Members())
 	con.Infof("%s, %s offered, as %s sees them", program.Count(agents, "agent"), program.Count(cores, "core"), g.MembersSource())
-	mayBeTooOld := func(m peer.Member) bool { return m.Draining || m.Revision < peer.OldestRevision }
+	mayBeTooOld := func(m peer.Member) bool { return m.Draining || m.HasOldProtocol() }
 	if g.Identity().Caller().Role == peer.Operator && slices.ContainsFunc(g.Members(), mayBeTooOld) {
 		noteTooOld(ctx, con, g)
 	}

@@ -99,7 +99,7 @@ func TestSavingsShowTheHarvestedShare(t *testing.T) {
 	const hour = 3_600_000_000
 	r := reply()
 	if got := show(t, console.FormatJSON, r); strings.Contains(got, `"idle"`) {
-		t.Errorf("a coordinator of an earlier release sends no idle time, but got\n%s", got)
+		t.Errorf("the reply has no idle time, but got\n%s", got)
 	}
 	r.Idle = &gridv1.PoolIdleTime{HarvestedUs: 1200 * hour, WastedUs: 58.5 * hour, UnusedUs: 3775.5 * hour, OfflineUs: 4566 * hour}
 	for format, want := range map[string]string{
