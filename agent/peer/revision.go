@@ -6,9 +6,10 @@ const (
 	// Revision counts the compatible additions to protocol Version. The last release chooses how to call a peer by the revision that
 	// it announces.
 	Revision = 7
-	// OldestRevision and OldestRelease describe the oldest programs that may share a pool with this one.
+	// OldestRevision is that of OldestRelease.
 	OldestRevision = 7
-	OldestRelease  = "0.0.2103"
+	// OldestRelease is the oldest version that may share a pool with this one.
+	OldestRelease = "0.0.2103"
 )
 
 // HasOldProtocol reports whether a member is below OldestRevision. It stays in the pool, so that it can be upgraded, but it is not

@@ -145,8 +145,9 @@ func (m *Manifest) CheckpointEvery() time.Duration {
 		return 0
 	case 0:
 		return DefaultCheckpoint
+	default:
+		return m.Checkpoint
 	}
-	return m.Checkpoint
 }
 
 // Succeeded reports whether a unit that ended with this code counts as a success.
