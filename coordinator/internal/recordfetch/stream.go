@@ -52,7 +52,7 @@ type listing struct {
 
 func (l *listing) add(reply *gridv1.PullReply) error {
 	if len(reply.GetRecords()) > 0 { // Otherwise its list would count as empty.
-		return jobs.Errorf(jobs.Unsupported, "the peer is older than %s, and cannot list its records", peer.OldestRelease)
+		return jobs.Errorf(jobs.Unsupported, "the machine that has the records is older than %s; the operator must upgrade it", peer.OldestRelease)
 	}
 	if l.ended || len(l.ids)+len(reply.GetIds()) > maxListed {
 		return errEndless("too long a list")

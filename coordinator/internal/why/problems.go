@@ -28,7 +28,7 @@ type Problem struct {
 // TooOld is the problem of a machine with gridv1.EnrolledMachine.TooOld. It does not come from gridagent doctor.
 var TooOld = Problem{
 	Code: "too_old", Fault: true, Text: "gridagent is older than " + peer.OldestRelease + ", so it is drained until it is upgraded",
-	Remedy: "upgrade gridagent; until then, stop an agent that still offers cores, because version 0.0.723 ignores drains",
+	Remedy: "upgrade gridagent; until then, stop it if gridctl nodes shows it as ready, because version 0.0.723 ignores drains",
 }
 
 // IsDrained reports whether an operator has drained a machine, or the coordinator has because its agent is too old.

@@ -62,8 +62,7 @@ type view struct {
 
 // List shows the agents.
 func (v view) List(context.Context, *gridv1.ListRequest) (*gridv1.ListReply, error) {
-	revoked := identity.Revocations{}.Digest()
-	reply := &gridv1.ListReply{Revoked: revoked[:]}
+	reply := &gridv1.ListReply{}
 	for n := range v.agents {
 		id := [32]byte{byte(n + 1)}
 		reply.Members = append(reply.Members, &gridv1.Member{

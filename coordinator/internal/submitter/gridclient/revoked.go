@@ -68,10 +68,10 @@ func (g *Client) loadRevocations() {
 	}
 }
 
-// syncRevocations exchanges lists with a peer whose digest differs.
+// syncRevocations exchanges lists with a peer whose digest differs. A peer that sends none is too old, which a later step reports.
 func (g *Client) syncRevocations(ctx context.Context, conn grpc.ClientConnInterface, digest []byte) error {
 	own := g.revoked.get()
-	if ownDigest := own.Digest(); bytes.Equal(digest, ownDigest[:]) {
+	if ownDigest := own.Digest(); len(digest) == 0 || bytes.Equal(digest, ownDigest[:]) {
 		return nil
 	}
 	reply, err := gridv1.NewMembersClient(conn).Revoked(ctx, own.ToProto())
