@@ -28,7 +28,7 @@ func TestSubmitGoesWrong(t *testing.T) {
 	}
 	write("program.wasm", "not looked at")
 	write("input.txt", "as it was")
-	write("job.yaml", "name: changed\nkeep: 1d\nprogram: program.wasm\ninputs: [input.txt]\nunits: {count: 1}\n")
+	write("job.yaml", "name: changed\nkeep: 1d\ntimeout: 10m\nprogram: program.wasm\ninputs: [input.txt]\nunits: {count: 1}\n")
 	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,9 @@ func TestNodesSaysWhyAnOldAgentIsDrained(t *testing.T) {
 			t.Errorf("the list is:\n%s", all.stdout)
 		}
 		d.submitHanging()
-		d.expect(exitDone, "gridctl why study").mustMention(d.t, "gridagent is too old")
+		if why := d.expect(exitDone, "gridctl why study").stdout; !strings.Contains(why, "gridagent is too old") {
+			t.Errorf("the reasons are:\n%s", why)
+		}
 		install("0.0.0")
 		for _, command := range []string{"gridctl nodes", "gridctl nodes --all"} {
 			if r := operator.expect(exitDone, command); strings.Contains(r.stdout+r.stderr, "drain") {
