@@ -190,7 +190,7 @@ func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, _, outsiders := canaryGrid(t, "", releasedPrograms(t))
+	g, _, outsiders := canaryGrid(t, releasedPrograms(t), releasedPrograms(t))
 	c, leaked := newCanaries(), map[string]string{}
 	g.awaitCheckpoint(g.submit(g.writeCanaryJob("open", c, "")))
 	g.findCanaries(leaked, c, outsiders...)
