@@ -32,7 +32,7 @@ func (g *grid) putWheel(version string) string {
 	return name
 }
 
-// TestInstalledWheelsAreDeleted covers an environment of the last release, and one whose job ends while the agent is off.
+// TestInstalledWheelsAreDeleted ends jobs while their agent is off. The last release has installed the first job's packages.
 func TestInstalledWheelsAreDeleted(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
@@ -62,6 +62,7 @@ func TestInstalledWheelsAreDeleted(t *testing.T) {
 	run("old", "python -m secret", python, "wheels: "+g.putWheel("1"))
 	g.upgrade(g.coordinator)
 	pc.stop()
+	g.must("gridctl", "cancel", "old")
 	awaitDeletion()
 
 	run("new", "python -m secret", python, "wheels: "+g.putWheel("2"))
