@@ -194,8 +194,7 @@ type health struct {
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
-		machines: c.inventory.Machines(),
-		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
+		machines: c.inventory.Machines(), restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
 	h.jobTables, h.records = c.admit.JobTables()
 	h.waiting, h.register = c.waitingMachines()

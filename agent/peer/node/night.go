@@ -180,8 +180,7 @@ func (n *Node) publishReach() {
 	}
 }
 
-// bestInformed returns the other members: the coordinator, then the always-on agents, then the PCs, each in
-// random order.
+// bestInformed returns the syncPeers: the coordinator, then the always-on agents, then the PCs, each in random order.
 func (n *Node) bestInformed() []peer.Member {
 	peers := n.syncPeers()
 	slices.SortStableFunc(peers, func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })

@@ -190,6 +190,7 @@ func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
+	// canaryGrid allows no native jobs on released agents, so these outsiders only store the job.
 	g, _, outsiders := canaryGrid(t, releasedPrograms(t), releasedPrograms(t))
 	c, leaked := newCanaries(), map[string]string{}
 	g.awaitCheckpoint(g.submit(g.writeCanaryJob("open", c, "")))

@@ -52,7 +52,8 @@ func reconcileDrain(e *gridv1.MachineEntry, reported, tooOld bool, restoredAt ti
 	if !forVersion && (e.Drained == nil || reported && forgotten) {
 		e.Drained = new(reported)
 	}
-	if e.DrainedForVersion = nil; tooOld || forVersion && reported {
+	e.DrainedForVersion = nil
+	if tooOld || forVersion && reported {
 		e.DrainedForVersion = new(restoredAt.Unix())
 	}
 	e.DrainConfirmed = e.GetDrained() == reported && e.DrainedForVersion == nil

@@ -65,8 +65,9 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
-	// A drain whose reason is not stored would later be taken for an operator's.
-	drained := entry.GetDrained() || tooOld && s.Entry(who.ID) != nil && s.Entry(who.ID).DrainedForVersion != nil
+	stored := s.Entry(who.ID)
+	isReasonStored := stored != nil && stored.DrainedForVersion != nil // Otherwise the drain would later be taken for an operator's.
+	drained := entry.GetDrained() || tooOld && isReasonStored
 	reply := &gridv1.CheckInReply{
 		Drained: drained, PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp, Upgrade: upgrade,
 	}

@@ -68,7 +68,7 @@ func (g *Client) loadRevocations() {
 	}
 }
 
-// syncRevocations exchanges lists with a peer whose digest differs. A peer that sends none is too old, which a later step reports.
+// syncRevocations exchanges lists with a peer whose digest differs. A peer that sends none is too old for that call.
 func (g *Client) syncRevocations(ctx context.Context, conn grpc.ClientConnInterface, digest []byte) error {
 	own := g.revoked.get()
 	if ownDigest := own.Digest(); len(digest) == 0 || bytes.Equal(digest, ownDigest[:]) {
