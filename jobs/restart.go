@@ -18,3 +18,9 @@ func RestartMessagesIn(stderr []byte) (messages []string) {
 	}
 	return messages
 }
+
+// ReplacedRun is the message of a copy that has finished before a run which had no known problem.
+const ReplacedRun = "a copy on another PC finished first, and replaced a run that had come further"
+
+// CopyLine formats a one-line message about a copy for its standard error. It comes before any RestartLine.
+func CopyLine(message string) string { return "[idlegrid: " + message + "]\n" }

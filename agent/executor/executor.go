@@ -229,9 +229,12 @@ type Unit struct {
 	Lost     func() bool
 	Folder   string                 // where the files of checkpoints are written
 	Progress func(fraction float64) // what the program says of itself, from 0 to 1; nil: nobody listens
-	// Used is told every now and then how much CPU time the unit's child has had, all its life, where the system says
-	// so; nil: nobody listens.
-	Used func(time.Duration)
+	// Started, if set, is called when the child is ready and gets the unit.
+	Started func()
+	// Used, if set, gets a measurement every MeterInterval, on the systems that report CPU times.
+	Used func(Usage)
+	// ReplacesRun, if set, is called when the unit has succeeded. If it reports true, standard error gets a jobs.CopyLine.
+	ReplacesRun func() bool
 	// Frozen is told that the unit does not go on, or does: when it starts, and whenever Pool.Allow changes that. It
 	// must return at once and not call the Pool. nil: nobody listens.
 	Frozen func(frozen bool)

@@ -6,16 +6,26 @@ import (
 	"idlegrid/agent/executor/internal/host"
 )
 
-// meterEvery is how often Unit.Used is told.
-const meterEvery = 10 * time.Second
+// MeterInterval is how often Unit.Used is called.
+const MeterInterval = 10 * time.Second
 
-// meter tells how much CPU time the child has had, every so often, until the returned function is called. The child
-// itself is not asked: it may be blocked. Nothing is told of one that is frozen.
-func (p *process) meter(every time.Duration, used func(time.Duration)) (end func()) {
+// Usage is a measurement of a running unit.
+type Usage struct {
+	// CPU is the total CPU time of the unit's child, which may have run other units before.
+	CPU time.Duration
+	// Lost is the time since the last measurement that the unit has lost to this machine: it waited for a core, or the machine was far
+	// slower than at first. Frozen time is not included.
+	Lost time.Duration
+}
+
+// meter measures the running unit at intervals, until the returned function is called. It does not ask the child, which may be
+// blocked, and skips a frozen one.
+func (p *process) meter(interval time.Duration, report func(Usage)) (end func()) {
 	done, ended := make(chan struct{}), make(chan struct{})
+	m := usageMeter{process: p, at: p.clock(), cpu: p.units}
 	go func() {
 		defer close(ended)
-		ticker := time.NewTicker(every)
+		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -25,7 +35,7 @@ func (p *process) meter(every time.Duration, used func(time.Duration)) (end func
 				return
 			case <-ticker.C:
 				if cpu, ok := p.cpu(); ok && !p.isFrozen() {
-					used(cpu)
+					report(Usage{CPU: cpu, Lost: m.lost(cpu)})
 				}
 			}
 		}
@@ -34,6 +44,25 @@ func (p *process) meter(every time.Duration, used func(time.Duration)) (end func
 		close(done)
 		<-ended
 	}
+}
+
+// usageMeter holds the last measurement of a child.
+type usageMeter struct {
+	process *process
+	at, cpu time.Duration // at is by the child's clock
+	waits   host.CoreWaits
+}
+
+// lost returns Usage.Lost, given the child's total CPU time.
+func (m *usageMeter) lost(cpu time.Duration) time.Duration {
+	now, cores := m.process.clock(), time.Duration(max(1, m.process.kind.cores))
+	elapsed, used := min(now-m.at, 2*MeterInterval), max(0, cpu-m.cpu) // The clock of Windows includes a sleep.
+	m.at, m.cpu = now, cpu
+	lost := machineSpeed.Lost(min(used, elapsed))
+	if unused := elapsed - used/cores; unused > elapsed/2 { // A unit that gets most of its cores is not worth the cost of this check.
+		lost += m.waits.Waited(m.process.cmd.Process.Pid, cpu/cores, unused)
+	}
+	return min(lost, elapsed)
 }
 
 // cpu returns the CPU time of a living child and its descendants, and whether the system reports it.

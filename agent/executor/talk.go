@@ -122,7 +122,10 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		defer r.saver.close()
 	}
 	if u.Used != nil {
-		defer p.meter(meterEvery, u.Used)()
+		defer p.meter(MeterInterval, u.Used)()
+	}
+	if u.Started != nil {
+		u.Started()
 	}
 	done, err := p.exchange(request, &r)
 	if err != nil {
@@ -146,6 +149,9 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	r.exitCode = done.GetExitCode()
 	failure := verdict(done, u.Succeeded)
 	if !failure.Failed() { // A failed unit is not expected to have its files.
+		if u.ReplacesRun != nil && u.ReplacesRun() {
+			r.appendNotice(jobs.CopyLine, jobs.ReplacedRun)
+		}
 		r.appendRestartNotices(p.program, u)
 		r.appendNotice(jobs.EffectsLine, done.GetEffects())
 		r.appendNotice(jobs.OmissionLine, done.GetOmission())

@@ -220,21 +220,12 @@ func (l *Ledger) FailedRuns(bundle uint64) map[jobs.AgentID]int {
 // LongestSuccess returns the elapsed time of the slowest successful run, or 0 if there is none. A resumed run also counts the CPU
 // time of its checkpoint. It is available without loading an unloaded ledger.
 func (l *Ledger) LongestSuccess() (longest time.Duration) {
-	for _, ofAgent := range l.LongestSuccesses() {
-		longest = max(longest, ofAgent)
-	}
-	return longest
-}
-
-// LongestSuccesses iterates, in no particular order, over the LongestSuccess of each agent that has a success and is not revoked.
-func (l *Ledger) LongestSuccesses() iter.Seq2[jobs.AgentID, time.Duration] {
-	return func(yield func(jobs.AgentID, time.Duration) bool) {
-		for a, h := range l.histories {
-			if !a.revoked && h.successes > 0 && !yield(a.id, h.longestSuccess) {
-				return
-			}
+	for a, h := range l.histories {
+		if !a.revoked {
+			longest = max(longest, h.longestSuccess)
 		}
 	}
+	return longest
 }
 
 func longestSuccessIn(r *record.Report) (longest time.Duration) {

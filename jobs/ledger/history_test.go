@@ -114,9 +114,6 @@ func TestLongestSuccess(t *testing.T) {
 		}
 	}
 	expect("beside a longer failure", 3*time.Hour)
-	if got := maps.Collect(l.LongestSuccesses()); len(got) != 2 || got[agent("a")] != 3*time.Hour || got[agent("b")] != time.Hour {
-		t.Errorf("by agent: %v", got)
-	}
 	l.Forget(reportID(reports[1]), reports[1])
 	expect("after Forget", 2*time.Hour)
 	l.Revoke(agent("a"))

@@ -93,7 +93,7 @@ func (w *Worker) applyReply(s *shard, req *gridv1.ExchangeRequest, reply *gridv1
 	wasIdle := s.leases.Queued() == 0
 	gotWork := w.acceptLeases(s, reply.GetLend(), now)
 	s.preempt.answered(req.GetPreempting(), gotWork, now)
-	s.leases.SetCopies(reply.GetCopies())
+	s.leases.SetCopies(reply.GetCopies(), reply.GetBackstops())
 	if s.leases.SetContested(reply.GetContested()) {
 		s.link.MarkChanged()
 	}
@@ -123,7 +123,7 @@ func (w *Worker) acceptLeases(s *shard, granted []*gridv1.Run, now time.Time) bo
 			"first", granted[i].GetFirst(), "count", granted[i].GetCount(), "attempt", granted[i].GetAttempt())
 	}
 	queuedBefore := s.leases.Queued()
-	accepted := s.leases.Accept(granted)
+	accepted := s.leases.Accept(granted, now)
 	if len(accepted) == 0 {
 		return false
 	}

@@ -229,6 +229,7 @@ func (r runner) Run(ctx context.Context, _ *executor.Program, u *executor.Unit) 
 	}
 	r.locked(func() { r.started, r.freeze = append(r.started, number), u.Frozen })
 	defer r.locked(func() { r.freeze = nil })
+	u.Started()
 	d, result, err := r.unit(number, u)
 	if d > u.Timeout {
 		d, result.Failure = u.Timeout, jobs.Failure{Kind: jobs.FailureTimeout}

@@ -17,7 +17,8 @@ import (
 	"idlegrid/jobs/ledger"
 )
 
-// errLongUnit restarts a unit that was batched, and so had no checkpoints and no check for stalls.
+// errLongUnit restarts a WebAssembly unit that was batched, and so had no checkpoints and no check for stalls. A native unit keeps
+// running instead, because it might draw other random numbers the second time.
 var errLongUnit = errors.New("it takes much longer than the job's other units")
 
 // slot is a run and the means to supervise it. Its goroutine runs the methods in this file, except for startUnits.
@@ -36,7 +37,7 @@ type slot struct {
 	saver     *checkpoints.Saver // nil: the unit gets no checkpoints
 	activity  activity
 	staging   atomic.Bool               // the unit's own files are being fetched
-	execution atomic.Pointer[execution] // nil until the Runner has a unit
+	execution atomic.Pointer[execution] // nil until the Runner has started a unit
 
 	unit         atomic.Pointer[executor.Unit] // the last one that was passed to the Runner
 	pausedMemory uint64                        // see schedule.Run
@@ -159,8 +160,14 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 			w.loop.Nudge()
 		}
 	}
+	u.ReplacesRun = bundle.IsBackstop
+	u.Started = func() {
+		if sl.markExecuting(u); bundle.MayRunElsewhere(time.Now()) {
+			w.loop.Nudge()
+		}
+	}
 	jobTimeout := u.Timeout
-	if sl.batched {
+	if sl.batched && !sl.job.Manifest.IsNative() {
 		u.Timeout = min(jobTimeout, checkpoints.WorthSaving)
 	} else {
 		u.Used = sl.activity.observe
@@ -171,10 +178,7 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		program.Memory, program.MemoryCeiling = sl.memory, sl.memoryCeiling
 	}
 	sl.unit.Store(u)
-	run := func() (executor.Result, error) {
-		sl.markExecuting(u)
-		return w.o.Runner.Run(ctx, program, u)
-	}
+	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, program, u) }
 	if sl.saver != nil {
 		r, err = sl.saver.Run(ctx, u, run)
 	} else {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/internal/worker/when"
@@ -22,7 +23,9 @@ const (
 func (w *Worker) superviseSlots(now time.Time) {
 	for _, sl := range w.slots {
 		leases := sl.shard.leases
-		sl.Observe(sl.sample(), now)
+		if announce := sl.Observe(sl.sample(), now); announce {
+			sl.shard.link.MarkChanged()
+		}
 		leases.UnparkIfThawed(sl.Run)
 		if now.Sub(sl.Started) >= schedule.BatchTimeout {
 			leases.Reclaim(sl.Run) // Other slots can run the units that wait behind a long one.
@@ -36,7 +39,8 @@ func (w *Worker) superviseSlots(now time.Time) {
 
 // sample describes the slot's process.
 func (sl *slot) sample() lease.Sample {
-	s := lease.Sample{CPU: sl.activity.totalCPU()}
+	var s lease.Sample
+	s.CPU, s.Lost = sl.activity.totals()
 	if started := sl.execution.Load(); started != nil {
 		s.ExecutingSince, s.Checkpoint = started.at, started.checkpoint
 	}
@@ -63,19 +67,19 @@ func (sl *slot) stalled(now time.Time) bool {
 	return now.Sub(when.Later(activeAt, sl.saver.Status().StoredAt)) >= stallTimeout
 }
 
-// activity tracks when a unit last used CPU time. It is safe for concurrent use.
+// activity tracks when a unit last used CPU time, and how much time it has lost to this machine. It is safe for concurrent use.
 type activity struct {
-	mu  sync.Mutex
-	cpu time.Duration
-	at  time.Time // zero: the Runner has not reported since the last reset
+	mu        sync.Mutex
+	cpu, lost time.Duration
+	at        time.Time // zero: the Runner has not reported since the last reset
 }
 
-// observe takes the total CPU time of the unit's process.
-func (a *activity) observe(cpu time.Duration) {
+func (a *activity) observe(u executor.Usage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.at.IsZero() || (cpu-a.cpu).Abs() >= minActiveCPU {
-		a.cpu, a.at = cpu, time.Now()
+	a.lost += u.Lost
+	if a.at.IsZero() || (u.CPU-a.cpu).Abs() >= minActiveCPU {
+		a.cpu, a.at = u.CPU, time.Now()
 	}
 }
 
@@ -92,8 +96,8 @@ func (a *activity) last() time.Time {
 	return a.at
 }
 
-func (a *activity) totalCPU() time.Duration {
+func (a *activity) totals() (cpu, lost time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.cpu
+	return a.cpu, a.lost
 }

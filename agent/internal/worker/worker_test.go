@@ -253,7 +253,7 @@ func TestStalledUnitIsReleasedUnlessFrozen(t *testing.T) {
 	for slots, wantHeld := range map[int]int{0: 1, 1: 0} {
 		withRig(t, func(r *rig) {
 			r.unit = func(_ uint64, u *executor.Unit) (time.Duration, executor.Result, error) {
-				u.Used(time.Second)
+				u.Used(executor.Usage{CPU: time.Second})
 				return time.Hour, executor.Result{}, nil
 			}
 			r.submit(1)

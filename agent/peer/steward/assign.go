@@ -172,7 +172,7 @@ func (r *round) hasRunLong(bundle uint64) bool {
 // lease grants the agent a bundle of the backlog, to run at most maxUnits of its open units.
 func (r *round) lease(bundle uint64, maxUnits int) {
 	last, failures := r.leases.lastEnded(bundle), r.failedRuns(bundle)
-	g := grant{agent: r.ask.Agent, since: r.now, attempt: r.nextAttempt(bundle, failures), failures: totalRuns(failures)}
+	g := grant{agent: r.ask.Agent, since: r.now, idleSince: r.now, attempt: r.nextAttempt(bundle, failures), failures: totalRuns(failures)}
 	if g.failures > 0 && g.failures == last.failures {
 		g.attempt = min(last.attempt, r.ledger.Attempt(bundle)) // The last run was interrupted, and its checkpoints are valid only under its number.
 	}

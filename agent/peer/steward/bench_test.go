@@ -65,7 +65,7 @@ func BenchmarkExchange(b *testing.B) {
 				asks[n].Held, _ = t.send(asks[n])
 				asks[n].Slots = c.slots
 			}
-			t.after(2 * minLateAge)
+			t.after(2 * DefaultPeriod)
 			for n := 0; b.Loop(); n++ {
 				t.send(asks[n%agents])
 			}

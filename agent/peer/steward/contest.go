@@ -17,9 +17,8 @@ type contender struct {
 	agent jobs.AgentID
 	speed float64
 
-	overrun bool // it has run far longer than the finished units
-	silent  bool // its agent has sent no recent heartbeat, so the run may have ended
-	unknown bool // its agent reports no progress, so that is only an estimate
+	needsCopy bool // it is not executing, or there is another reason to copy it
+	silent    bool // its agent has sent no recent heartbeat, so the run may have ended
 }
 
 // verdict is the decision about one run. A greater one overrides a lesser one.
@@ -66,14 +65,19 @@ func (c contender) verdictBehind(leader contender) verdict {
 	unproven := (leader.kept > 0 || leader.copy) && leader.running < min(c.running, steadyAfter)
 	// Running both has so far cost less than the work that this run had done when the leader resumed.
 	worthItsSlot := leader.running < c.running-leader.running
+	uncertain := leader.silent || !leader.exact || leader.hindered
 	switch {
+	case c.copy && c.hindered:
+		return stopRun // That makes room for a copy on a better PC.
 	case leader.stalled && !c.stalled:
 		return keepRun
-	case c.copy || c.unknown || leader.unknown && !leader.silent:
+	case (c.copy || leader.copy) && !leader.needsCopy && c.ownTime()+c.otherUnits < MinWorkToKeep:
+		return stopRun // Little is lost, and a short draw must not finish while the steward waits for exact progress.
+	case c.copy && (leader.needsCopy || uncertain):
 		return yieldRun
-	case leader.silent || !leader.exact || unproven && worthItsSlot:
+	case !c.copy && (uncertain || unproven && worthItsSlot):
 		return keepRun
-	case unproven || leader.overrun && !c.overrun:
+	case unproven:
 		return yieldRun
 	}
 	return stopRun
@@ -81,5 +85,5 @@ func (c contender) verdictBehind(leader contender) verdict {
 
 // isContested reports whether one of the ranked runs might be stopped, so that exact progress is needed.
 func isContested(runs []contender) bool {
-	return slices.ContainsFunc(runs[1:], func(c contender) bool { return !c.copy && !c.unknown })
+	return !runs[0].needsCopy || slices.ContainsFunc(runs[1:], func(c contender) bool { return !c.copy })
 }

@@ -33,8 +33,10 @@ func TestContest(t *testing.T) {
 	fromCheckpoint := func(c *contender) { c.checkpoint = 4 * time.Hour }
 	fast := func(c *contender) { c.speed = 2 }
 	copied := func(c *contender) { c.copy = true }
-	stalled := func(c *contender) { c.stalled = true }
-	unknown := func(c *contender) { c.unknown = true }
+	stalled := func(c *contender) { c.stalled, c.needsCopy = true, true }
+	needsCopy := func(c *contender) { c.needsCopy = true }
+	hindered := func(c *contender) { c.hindered, c.needsCopy = true, true }
+	inexact := func(c *contender) { c.exact = false }
 	for name, c := range map[string]struct {
 		leader, other contender
 		want          verdict
@@ -48,19 +50,26 @@ func TestContest(t *testing.T) {
 		"lunch beside a short run":             {run(60, resumed), run(70), yieldRun},
 		"resumed for the night":                {run(90, resumed), run(210), stopRun},
 		"resumed before the other run started": {run(10, resumed), run(3), stopRun},
-		"a copy":                               {run(200), run(100, copied), yieldRun},
-		"neither has started":                  {run(0), run(0, copied), yieldRun},
+		"the backstop":                         {run(600, needsCopy), run(100, copied), yieldRun},
+		"neither has started":                  {run(0, needsCopy), run(0, copied, needsCopy), yieldRun},
+		"the original has recovered":           {run(200), run(100, copied), stopRun},
+		"it may still be frozen":               {run(200, inexact), run(100, copied), yieldRun},
+		"the original has started first":       {run(1, inexact), run(0, copied), stopRun},
+		"the copy has started first":           {run(1, copied, inexact), run(0), stopRun},
+		"the original is hindered":             {run(5, hindered, inexact), run(4, copied), yieldRun},
+		"a hindered original is overtaken":     {run(6, copied, inexact), run(5, hindered, inexact), keepRun},
+		"its exact progress is known":          {run(6, copied), run(1, hindered), stopRun},
+		"the copy is hindered too":             {run(10, hindered, inexact), run(1, copied, hindered), stopRun},
+		"a hindered run stops no other":        {run(60, hindered), run(3), keepRun},
 		"a copy has just overtaken":            {run(40, copied, fast), run(60), yieldRun},
 		"a copy has long overtaken":            {run(100, copied, fast), run(120), stopRun},
 		"the leader has stalled":               {run(200, stalled), run(3, copied), keepRun},
-		"the leader may have been frozen":      {run(9, func(c *contender) { c.exact = false }), run(3), keepRun},
+		"the leader may have been frozen":      {run(9, inexact), run(3), keepRun},
 		"a checkpoint of a waiting program":    {run(1, fromCheckpoint), run(400, func(c *contender) { c.cpuShare = 0.5 }), stopRun},
 		"a bundle's other units count":         {run(30, func(c *contender) { c.otherUnits = time.Hour }), run(31), stopRun},
 		"both have stalled":                    {run(200, stalled), run(30, stalled), stopRun},
-		"the leader may be in a loop":          {run(200, func(c *contender) { c.overrun = true }), run(3), yieldRun},
+		"a very long run is no worse":          {run(600, needsCopy), run(3), stopRun},
 		"the leader may be gone":               {run(200, func(c *contender) { c.silent = true }), run(3), keepRun},
-		"an older agent leads":                 {run(200, unknown), run(3), yieldRun},
-		"an older agent is behind":             {run(200), run(3, unknown), yieldRun},
 	} {
 		got := slices.Concat(verdicts(c.leader, c.other), verdicts(c.other, c.leader))
 		if want := []verdict{keepRun, c.want, c.want, keepRun}; !slices.Equal(got, want) {

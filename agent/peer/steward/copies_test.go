@@ -21,29 +21,117 @@ func (b *table) holdFor(d time.Duration, agents ...int) {
 
 func idle(who int) Ask { return Ask{Agent: agent(who), Slots: 1, CopySlots: 1, UnitTime: time.Minute} }
 
-func TestCopies(t *testing.T) {
-	const late = 76 * time.Second
+// executing returns the heartbeat of an agent whose bundles have the same progress.
+func executing(who int, p progress, bundles ...uint64) Ask {
+	ask := Ask{Agent: agent(who), Held: runs(bundles...), progress: map[uint64]progress{}}
+	for _, bundle := range bundles {
+		ask.progress[bundle] = p
+	}
+	return ask
+}
+
+func TestWhichLeasesAreCopied(t *testing.T) {
+	const never = 0
+	healthy := func(age time.Duration) progress { return progress{running: age} }
 	for name, c := range map[string]struct {
-		age    time.Duration
-		copies int32
-		ask    Ask
-		want   bool
+		report         func(age time.Duration) progress
+		defaultTimeout bool
+		want           time.Duration // the first heartbeat after which a copy starts
 	}{
-		"on time":             {late - time.Second, 0, idle(2), false},
-		"late":                {late, 0, idle(2), true},
-		"turned off":          {late, manifest.NoCopies, idle(2), false},
-		"no copy slots":       {late, 0, Ask{Slots: 1, UnitTime: time.Minute}, false},
-		"no usual time":       {late, 0, Ask{Slots: 1, CopySlots: 1}, false},
-		"a much faster agent": {20 * time.Second, 0, Ask{Slots: 1, CopySlots: 1, Speed: 3000}, true},
-		"short units":         {minLateAge, 0, Ask{Slots: 1, CopySlots: 1, UnitTime: time.Millisecond}, false},
+		"a long run":                    {healthy, false, never},
+		"the same without a timeout":    {healthy, true, 8*time.Hour + DefaultPeriod},
+		"an agent that understates it":  {func(time.Duration) progress { return progress{running: time.Second} }, true, 8*time.Hour + DefaultPeriod},
+		"a hindered run":                {func(age time.Duration) progress { return progress{running: age, hindered: age > time.Minute} }, false, 75 * time.Second},
+		"a stalled run":                 {func(age time.Duration) progress { return progress{running: age, stalled: age >= time.Hour} }, false, time.Hour},
+		"a unit that does not start":    {func(time.Duration) progress { return progress{} }, false, 75 * time.Second},
+		"a bundle of many short units":  {func(age time.Duration) progress { return progress{otherUnits: age} }, false, never},
+		"a result that is never stored": {func(age time.Duration) progress { return progress{otherUnits: min(age, time.Hour)} }, false, time.Hour + 90*time.Second},
 	} {
+		b := newTimedTable(t, 2, 1, time.Second)
+		b.m.TimeoutIsDefault = c.defaultTimeout
+		b.send(Ask{Agent: agent(1), Slots: 2, Speed: 250, UnitTime: time.Second})
+		b.done(1, 1)
+		got := time.Duration(never)
+		for age := DefaultPeriod; age < b.m.Timeout && got == never; age += DefaultPeriod {
+			b.after(DefaultPeriod).send(executing(1, c.report(age), 0))
+			if lend, _ := b.send(Ask{Agent: agent(2), Slots: 1, CopySlots: 1, Speed: 4000, UnitTime: time.Second}); len(lend) > 0 {
+				got = age
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: copied after %s, expected %s", name, got, c.want)
+		}
+	}
+}
+
+func TestCopyNeedsTheJobsAndTheAgentsConsent(t *testing.T) {
+	for name, c := range map[string]struct {
+		copies    int32
+		copySlots uint32
+		want      int
+	}{"both": {0, 1, 1}, "turned off": {manifest.NoCopies, 1, 0}, "no copy slots": {0, 0, 0}} {
 		b := newTable(t, 1, 1)
-		b.m.Copies, c.ask.Agent = c.copies, agent(2)
-		b.lends(1, 1, nil, 0)
-		b.holdFor(c.age, 1)
-		if a := b.l.exchange(c.ask, b.led, b.now); (len(a.lend) == 1) != c.want || len(a.copies) != len(a.lend) {
+		b.m.Copies = c.copies
+		b.send(executing(1, progress{running: time.Minute, hindered: true}, 0))
+		if a := b.l.exchange(Ask{Agent: agent(2), Slots: 1, CopySlots: c.copySlots}, b.led, b.now); len(a.lend) != c.want || len(a.copies) != c.want || len(a.backstops) > 0 {
 			t.Errorf("%s: %+v", name, a)
 		}
+	}
+}
+
+// With a long lease period, a unit runs for minutes before its first heartbeat.
+func TestSilenceDoesNotShowThatALeaseIsIdle(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.l.leases.ttl = time.Hour
+	b.lends(1, 1, nil, 0)
+	if b.after(10*time.Minute).copiesFor(2) != 0 {
+		t.Error("copied before a heartbeat")
+	}
+	if b.lends(1, 0, held(0)); b.copiesFor(2) != 1 {
+		t.Error("not copied after a heartbeat without progress")
+	}
+}
+
+func TestBackstopCopiesOneBundleAtATime(t *testing.T) {
+	b := newTimedTable(t, 3, 1, time.Hour)
+	b.m.TimeoutIsDefault = true
+	long := progress{running: 9 * time.Hour}
+	b.send(executing(1, long, 0, 1, 2))
+	if a := b.l.exchange(Ask{Agent: agent(2), Slots: 8, CopySlots: 8}, b.led, b.now); !slices.Equal(bundles(a.lend), held(0)) || !slices.Equal(a.backstops, held(0)) {
+		t.Fatalf("got %+v, expected one backstop", a)
+	}
+	a := b.l.exchange(executing(2, progress{running: time.Minute, copy: true}, 0), b.led, b.now)
+	if further := b.copiesFor(3); !slices.Equal(a.backstops, held(0)) || further != 0 {
+		t.Fatalf("got %+v and %d further copies", a, further)
+	}
+	if b.done(2, 0); b.copiesFor(3) != 1 {
+		t.Error("the next bundle gets no copy")
+	}
+}
+
+func TestEachSuccessAllowsOneCopyOfAStalledRun(t *testing.T) {
+	for successes, want := range []int{1, 1, 2, 3} {
+		b := newTimedTable(t, 8, 1, time.Second)
+		b.lends(1, 8, nil, 0, 1, 2, 3, 4, 5, 6, 7)
+		for bundle := range uint64(successes) {
+			b.done(1, bundle)
+		}
+		b.send(executing(1, progress{running: time.Hour, stalled: true}, held(0, 1, 2, 3, 4, 5, 6, 7)[successes:]...))
+		if got := b.copiesFor(2) + b.copiesFor(3); got != want {
+			t.Errorf("%d copies after %d successes, expected %d", got, successes, want)
+		}
+	}
+}
+
+func TestHinderedCopyMovesToAnotherPC(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.m.Copies = 1
+	if b.heartbeat(1, progress{running: time.Minute, hindered: true}); b.copiesFor(2) != 1 {
+		t.Fatal("a hindered run was not copied")
+	}
+	b.expectVerdict(2, progress{running: 20 * time.Second, copy: true, hindered: true}, stopRun)
+	if same, other := b.copiesFor(2), b.copiesFor(3); same != 0 || other != 1 {
+		t.Errorf("the same PC gets %d copies, and another one %d", same, other)
 	}
 }
 
@@ -112,24 +200,6 @@ func TestBundleThatWasReleasedAtOnceComesBeforeNewOnes(t *testing.T) {
 	}
 }
 
-func TestResumedUnitIsNotCopiedAsIfItHadJustStarted(t *testing.T) {
-	for name, c := range map[string]struct {
-		ranBefore time.Duration
-		want      bool
-	}{"barely started": {time.Minute, true}, "nearly done": {50 * time.Minute, false}} {
-		b := newTable(t, 1, 1).withRetries(2)
-		b.lends(1, 1, nil, 0)
-		b.holdFor(c.ranBefore, 1)
-		b.lends(1, 0, nil)
-		b.after(time.Hour).heartbeat(1, progress{kept: c.ranBefore})
-		b.after(30*time.Second).heartbeat(1, progress{kept: c.ranBefore, running: 30 * time.Second})
-		twiceAsFast := Ask{Agent: agent(2), Slots: 1, CopySlots: 1, Speed: 2000, UnitTime: 30 * time.Minute}
-		if lend, _ := b.send(twiceAsFast); (len(lend) == 1) != c.want {
-			t.Errorf("%s: leased %v", name, lend)
-		}
-	}
-}
-
 func TestLastUnitGoesToABetterAgent(t *testing.T) {
 	for name, c := range map[string]struct {
 		other  Ask
@@ -161,18 +231,6 @@ func TestSmallJobWaitsOnlyForBetterAgents(t *testing.T) {
 		pool := []peer.Member{{ID: agent(2), Role: peer.Agent, Class: class, Cores: 2}}
 		if lend, _ := b.send(Ask{Agent: agent(1), Slots: 1, Pool: pool}); len(lend) != want {
 			t.Errorf("beside an agent of class %s: leased %v", class, lend)
-		}
-	}
-}
-
-func TestTrialRunDoesNotMakeAUnitLate(t *testing.T) {
-	for age, want := range map[time.Duration]int{82 * time.Second: 0, 83 * time.Second: 1} {
-		b := newTable(t, 1, 1)
-		b.m.Runtime = manifest.RuntimeNative
-		b.lends(1, 1, nil, 0)
-		b.holdFor(age, 1)
-		if a := b.l.exchange(idle(2), b.led, b.now); len(a.copies) != want {
-			t.Errorf("after %v: %+v", age, a)
 		}
 	}
 }

@@ -51,20 +51,15 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 // rankLeases sorts a bundle's leases so that the furthest is first, and returns their runs in the same order. A lessee counts as
 // silent unless it has sent a heartbeat since the given time.
 func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
-	limit, copiesHelp := r.runs.runawayLimit(r.ledger, r.now), !r.isLongEverywhere(bundle)
+	copiesHelp := !r.isLongEverywhere(bundle)
 	var runs []contender
 	for _, g := range r.leases.grants[bundle] {
 		s := r.leases.sessions[g.agent]
 		c := contender{
 			progress: g.progressAt(r.now), agent: g.agent, speed: s.capability.speed(),
-			silent: s.exchangedAt.Before(since), unknown: g.reportedAt.IsZero(),
-		}
-		if logged := r.runs.runOf(bundle, g.agent); c.unknown && logged != nil {
-			// Its agent has not reported progress to this steward. The run log's estimate ranks its run, but stops only the copies of an endless loop.
-			c.running, c.unknown, c.exact = logged.elapsed, copiesHelp, !copiesHelp
+			silent: s.exchangedAt.Before(since), needsCopy: !g.idleSince.IsZero() || r.reasonToCopy(g) != noReason,
 		}
 		c.copy = c.copy && copiesHelp
-		c.overrun = copiesHelp && limit.applies && c.checkpoint+c.ownTime() > limit.after
 		runs = append(runs, c)
 	}
 	rankRuns(runs)
@@ -79,4 +74,7 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 // listCopy tells the agent to give up a bundle when another job needs the slot.
 func (r *round) listCopy(bundle uint64, attempt uint32) {
 	r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: attempt})
+	if r.reasonToCopy(r.leases.grants[bundle][0]) == backstop {
+		r.answer.backstops = append(r.answer.backstops, bundle)
+	}
 }

@@ -46,17 +46,6 @@ func TestFurthestRunWinsWithoutHistory(t *testing.T) {
 	b.expectVerdict(3, progress{running: time.Minute}, stopRun)
 }
 
-func TestResumedRunWithoutReportedProgressIsNotStopped(t *testing.T) {
-	b := newTimedTable(t, 1, 1, 0)
-	b.lends(1, 1, nil, 0)
-	b.lends(1, 0, nil)
-	b.after(time.Hour).lends(2, 1, nil, 0)
-	for range 3 {
-		b.expectVerdict(2, progress{running: time.Hour}, keepRun)
-		b.lends(1, 0, held(0))
-	}
-}
-
 func TestLiarStopsOnlyAFewRuns(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	lie := progressFromProto([]*gridv1.RunProgress{{CheckpointMs: math.MaxUint64, KeptMs: math.MaxUint64, RunningMs: math.MaxUint64}})[0]
@@ -73,9 +62,8 @@ func TestLiarStopsOnlyAFewRuns(t *testing.T) {
 
 func TestLiarCannotAvoidOrStopACopy(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
-	for range 100 {
-		b.expectVerdict(1, progress{running: time.Second}, keepRun)
-	}
+	b.m.TimeoutIsDefault = true
+	b.repeat(executing(1, progress{running: time.Second}, 0), 9*time.Hour)
 	if lend, _ := b.send(idle(2)); len(lend) != 1 {
 		t.Fatalf("got %v, expected a copy", lend)
 	}
@@ -97,20 +85,6 @@ func TestStalledRunGetsOneCopy(t *testing.T) {
 	}
 }
 
-func TestShardWithoutASuccessGetsOneCopyBeforeTheFinalTimeout(t *testing.T) {
-	for isDefault, want := range map[bool]int{true: 1, false: 0} {
-		b := newTimedTable(t, 2, 1, 0)
-		b.m.TimeoutIsDefault = isDefault
-		b.lends(1, 2, nil, 0, 1)
-		b.runFor(1, 8*time.Hour, 0, 1)
-		early := b.copiesFor(2)
-		b.runFor(1, time.Minute, 0, 1)
-		if got := b.copiesFor(2) + b.copiesFor(3); early != 0 || got != want {
-			t.Errorf("default timeout: %v; got %d copies within eight hours and %d later, expected 0 and %d", isDefault, early, got, want)
-		}
-	}
-}
-
 func TestReportedProgressGivesNoSayInTheLastRetrysCheckpoints(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	b.lends(1, 1, nil, 0)
@@ -121,11 +95,11 @@ func TestReportedProgressGivesNoSayInTheLastRetrysCheckpoints(t *testing.T) {
 	}
 }
 
-func TestCopyDoesNotMakeTheOriginalRevealItsFreezes(t *testing.T) {
+func TestCopyDoesNotMakeAHinderedRunRevealItsFreezes(t *testing.T) {
 	for isCopy, want := range map[bool]int{true: 0, false: 1} {
 		b := newTimedTable(t, 1, 1, 0)
 		b.heartbeat(2, progress{running: time.Minute, copy: isCopy})
-		a := b.l.exchange(Ask{Agent: agent(1), Held: runs(0), progress: map[uint64]progress{0: {running: time.Hour}}}, b.led, b.now)
+		a := b.l.exchange(executing(1, progress{running: time.Hour, hindered: true}, 0), b.led, b.now)
 		if len(a.contested) != want {
 			t.Errorf("beside a copy: %v; contested: %v", isCopy, a.contested)
 		}

@@ -144,7 +144,8 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		}
 		reply.Lend, reply.Drop, reply.Copies = runsToProto(answer.lend), runsToProto(answer.drop), runsToProto(answer.copies)
 		reply.Open, reply.OnHold, reply.Health = l.unfinishedUnits(led, now), l.onHold, answer.health
-		reply.UsualMemoryBytes, reply.Outgrown, reply.Contested = answer.usualMemory, answer.outgrown, answer.contested
+		reply.UsualMemoryBytes, reply.Outgrown = answer.usualMemory, answer.outgrown
+		reply.Contested, reply.Backstops = answer.contested, answer.backstops
 		if answer.askAgainIn > 0 {
 			reply.AgainMs = min(reply.GetAgainMs(), uint32(answer.askAgainIn.Milliseconds())+1)
 		}

@@ -44,7 +44,7 @@ func (s SimulatedSteward) Exchange(who int, req *gridv1.ExchangeRequest, now tim
 	}
 	a := b.l.exchange(ask, b.led, now)
 	return &gridv1.ExchangeReply{
-		Lend: runsToProto(a.lend), Drop: runsToProto(a.drop), Copies: runsToProto(a.copies), Contested: a.contested,
+		Lend: runsToProto(a.lend), Drop: runsToProto(a.drop), Copies: runsToProto(a.copies), Contested: a.contested, Backstops: a.backstops,
 		Open: b.l.unfinishedUnits(b.led, now), AgainMs: uint32(DefaultPeriod.Milliseconds()),
 	}
 }

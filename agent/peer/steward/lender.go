@@ -59,6 +59,7 @@ type answer struct {
 	wake   []jobs.AgentID // better agents for which work was left
 
 	contested  []uint64 // see gridv1.ExchangeReply
+	backstops  []uint64 // likewise
 	health     gridv1.AgentHealth
 	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
 
@@ -106,7 +107,7 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
 		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
-		pace: pace{measured: map[jobs.AgentID]capability{}}, suspicions: map[jobs.AgentID]suspicion{},
+		suspicions: map[jobs.AgentID]suspicion{},
 	}
 }
 

@@ -12,7 +12,7 @@ const maxReportedMs = uint64(365 * 24 * time.Hour / time.Millisecond)
 // progress is how far an agent's run of a bundle has come. See gridv1.RunProgress.
 type progress struct {
 	checkpoint, kept, running, otherUnits time.Duration
-	copy, stalled, exact                  bool
+	copy, stalled, hindered, exact        bool
 	cpuShare                              float64 // CPU time for each core, relative to run time; 0: unknown
 }
 
@@ -27,33 +27,31 @@ func progressFromProto(list []*gridv1.RunProgress) map[uint64]progress {
 		byBundle[p.GetBundle()] = progress{
 			checkpoint: duration(p.GetCheckpointMs()), kept: duration(p.GetKeptMs()), running: duration(p.GetRunningMs()),
 			otherUnits: duration(p.GetOtherUnitsMs()), cpuShare: float64(p.GetCpuUsPerSecond()) / 1e6,
-			copy: p.GetCopy(), stalled: p.GetStalled(), exact: p.GetExact(),
+			copy: p.GetCopy(), stalled: p.GetStalled(), hindered: p.GetHindered(), exact: p.GetExact(),
 		}
 	}
 	return byBundle
 }
 
-// progressAt extrapolates the last reported progress. Without a report, the lease's age stands in for it.
+// progressAt extrapolates the last reported progress.
 func (g grant) progressAt(now time.Time) progress {
 	p := g.reported
-	switch {
-	case g.reportedAt.IsZero():
-		return progress{running: now.Sub(g.since), copy: p.copy}
-	case p.running > 0:
+	if p.running > 0 {
 		p.running += now.Sub(g.reportedAt)
 	}
 	return p
 }
 
-// recordProgress applies a heartbeat to one of the agent's leases. If the heartbeat has progress only for other bundles, this one has
-// not started, or only just.
+// recordProgress applies a heartbeat to one of the agent's leases. A bundle without progress has not started, or only just.
 func (r *round) recordProgress(bundle uint64, g *grant) {
-	switch p, listed := r.ask.progress[bundle]; {
-	case listed:
-		g.reported, g.reportedAt = p, r.now
-	case r.ask.notStarted || len(r.ask.progress) > 0:
-		g.reported, g.reportedAt = progress{copy: g.reported.copy}, r.now
-	default:
-		g.reported.stalled, g.reportedAt = false, time.Time{}
+	p, listed := r.ask.progress[bundle]
+	if !listed {
+		p.copy = g.reported.copy
 	}
+	if p.running > 0 || p.otherUnits > g.reported.otherUnits {
+		g.idleSince = time.Time{}
+	} else if g.idleSince.IsZero() {
+		g.idleSince = r.now
+	}
+	g.reported, g.reportedAt, g.isDescribed = p, r.now, r.ask.notStarted || len(r.ask.progress) > 0
 }

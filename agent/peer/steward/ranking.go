@@ -41,8 +41,7 @@ func (c capability) speed() float64 {
 
 // pace is what a lender has learned about the speeds of its agents.
 type pace struct {
-	usual          time.Duration               // see usualTime
-	measured       map[jobs.AgentID]capability // the last one with a unit time; it outlives the agent's session
+	usual          time.Duration // see usualTime
 	firstRequestAt time.Time
 	bestFirstScore float64 // the highest score with which an agent has started a session
 }
@@ -86,7 +85,6 @@ func (r *round) updateCapability() {
 	}
 	if r.ask.UnitTime > 0 && r.standing.RecentFailures == 0 {
 		c.unitTime = r.ask.UnitTime
-		r.pace.measured[r.ask.Agent] = *c
 	}
 	if isFirst {
 		r.pace.bestFirstScore = max(r.pace.bestFirstScore, c.score)

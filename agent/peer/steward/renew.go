@@ -1,5 +1,7 @@
 package steward
 
+import "time"
+
 // renew brings the agent's leases in line with the bundles that it holds.
 func (r *round) renew() {
 	claimed := map[uint64]bool{}
@@ -56,7 +58,7 @@ func (r *round) restorableGrant(bundle uint64, attempt uint32) (g grant, ok bool
 		return grant{agent: r.ask.Agent, since: r.now, attempt: attempt, unverified: !expected}, expected || hasProgress
 	}
 	g = former.grant
-	g.since, g.hasWon = former.resumedSince(r.now), false
+	g.since, g.idleSince, g.hasWon = former.resumedSince(r.now), time.Time{}, false
 	if heldThroughout := r.session.claimed[bundle]; !heldThroughout && r.now.Sub(former.endedAt) >= r.leases.ttl {
 		g.since = r.now
 	}

@@ -123,7 +123,11 @@ func TestRestarts(t *testing.T) {
 		"a short unit was frozen":      {11 * time.Minute, func(b *table) { moveTo(b, 2) }, 0, 0},
 		"a retry":                      {time.Hour, func(b *table) { b.report(1, 1, true); moveTo(b, 2) }, 0, 0},
 		"a kept unit resumes":          {time.Hour, func(b *table) { moveTo(b, 2); resume(b) }, 0, 0},
-		"a kept unit was overtaken":    {time.Hour, func(b *table) { moveTo(b, 2); b.runFor(2, 2*time.Hour, 1); resume(b) }, 1, 60},
+		"a kept unit was overtaken": {time.Hour, func(b *table) {
+			moveTo(b, 2)
+			b.repeat(executing(2, progress{running: 2 * time.Hour}, 1), 2*time.Hour)
+			resume(b)
+		}, 1, 60},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newTimedTable(t, 2, 1, 5*time.Second)

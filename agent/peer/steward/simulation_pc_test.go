@@ -158,8 +158,8 @@ func (p *simPC) exchange(e schedule.Exchange) {
 		}
 	}
 	p.removeEndedRuns()
-	accepted := p.leases.Accept(reply.GetLend())
-	p.leases.SetCopies(reply.GetCopies())
+	accepted := p.leases.Accept(reply.GetLend(), now)
+	p.leases.SetCopies(reply.GetCopies(), reply.GetBackstops())
 	if p.leases.SetContested(reply.GetContested()) {
 		p.link.MarkChanged()
 	}

@@ -193,11 +193,11 @@ func (s *simulation) checkStop(r *simRun) {
 		return
 	}
 	s.stops++
+	if r.copy && (r.Frozen() || r.FrozenFor() > 0) {
+		return // A hindered copy makes room for another one.
+	}
 	if !slices.ContainsFunc(s.rivals(r), func(other *simRun) bool { return other.work+2*steward.DefaultPeriod >= r.work }) {
 		s.failf("that was the furthest run")
-	}
-	if r.copy {
-		s.failf("that was a deliberate copy")
 	}
 }
 
@@ -206,7 +206,7 @@ func (s *simulation) checkDuplicates() {
 	for _, p := range s.pcs {
 		for _, r := range p.runs {
 			for _, leader := range s.rivals(r) {
-				if !r.Frozen() && !leader.Frozen() && !r.copy && !s.finished[r.unit] && leader.work > r.work+time.Minute && s.mustWin(leader, r) {
+				if !r.Frozen() && !leader.Frozen() && !s.finished[r.unit] && leader.work > r.work+time.Minute && s.mustWin(leader, r) {
 					s.failf("PC %d still runs unit %d behind PC %d", p.number, r.unit, leader.pc.number)
 				}
 			}
@@ -216,8 +216,9 @@ func (s *simulation) checkDuplicates() {
 
 // mustWin reports whether a further run is steady enough to stop another one.
 func (s *simulation) mustWin(leader, other *simRun) bool {
-	if leader.copy && other.FrozenFor() > 0 {
-		return false // A copy starts no contest, so the other run's frozen time may hide that it is behind.
+	isHindered := func(r *simRun) bool { return r.FrozenFor()+settleAfter > r.work*1000/time.Duration(r.pc.speed) }
+	if isHindered(leader) || leader.copy && isHindered(other) {
+		return false // The copy of a hindered run starts no contest, so frozen time may hide which one is behind.
 	}
 	uninterrupted := func(r *simRun) time.Duration { return (r.work - r.keptWork) * 1000 / time.Duration(r.pc.speed) }
 	return leader.keptWork == 0 && !leader.copy || uninterrupted(leader) >= min(uninterrupted(other), steward.SteadyAfter+settleAfter)

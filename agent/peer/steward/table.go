@@ -34,9 +34,13 @@ type grant struct {
 	attempt uint32
 	// failures is the number of failed runs that the bundle had when the lease began. It is 0 for an adopted lease.
 	failures int
-	// reported is the run's progress as of reportedAt. That time is zero if the last heartbeat said nothing about it.
+	// reported is the run's progress as of reportedAt.
 	reported   progress
 	reportedAt time.Time
+	// isDescribed means that the last heartbeat showed whether the bundle has started. It does not if all its units are young.
+	isDescribed bool
+	// idleSince is since when none of the bundle's units is known to have been executing. It is zero if one is.
+	idleSince time.Time
 	// unverified means that the agent has the lease only because it reported progress.
 	unverified bool
 	// hasWon means that another run was told to stop or yield for this one, and was no deliberate copy.

@@ -30,7 +30,7 @@ func (l *lender) listUnfinished(led *ledger.Ledger, most int, now time.Time) []*
 	add := func(bundle uint64) {
 		open := led.OpenUnits(bundle, now)
 		for _, unit := range open {
-			u := l.describeUnit(bundle, unit, len(open) == 1, now)
+			u := l.describeUnit(bundle, unit, len(open) == 1)
 			if u.GetMinutes() == 0 {
 				if plain[u.GetState()]++; plain[u.GetState()] > most {
 					continue
@@ -50,12 +50,12 @@ func (l *lender) listUnfinished(led *ledger.Ledger, most int, now time.Time) []*
 
 // describeUnit uses only facts that do not change while a leased unit is frozen. Heartbeats describe whole bundles, so a unit
 // is known to run only if it is its bundle's only open unit, or has been the first one for longer than a result waits for its report.
-func (l *lender) describeUnit(bundle, unit uint64, isOnly bool, now time.Time) *gridv1.UnfinishedUnit {
+func (l *lender) describeUnit(bundle, unit uint64, isOnly bool) *gridv1.UnfinishedUnit {
 	u := &gridv1.UnfinishedUnit{Unit: unit}
 	if timed := l.runs.units[bundle]; timed != nil && timed.unit == unit {
 		u.Minutes, u.Restarts = wholeMinutes(timed.longest), timed.restarts
 	}
-	hasStarted := func(g grant) bool { return g.progressAt(now).ownTime() > 0 }
+	hasStarted := func(g grant) bool { return !g.isDescribed || g.reported.ownTime() > 0 }
 	isCurrent := isOnly || u.GetMinutes() > wholeMinutes(MaxReportWait)
 	if grants := l.leases.grants[bundle]; isCurrent && slices.ContainsFunc(grants, hasStarted) {
 		u.State = gridv1.UnitState_UNIT_STATE_RUNNING

@@ -54,8 +54,8 @@ type Machine struct {
 	InstalledPrograms func() []string
 	// WatchProblems is agent.Options.WatchProblems, from its next start on.
 	WatchProblems func(context.Context, func([]*gridv1.MachineProblem, bool))
-	// Speed is what the agent measures of its processor, from its next start on, where 1 is typical; 0: unknown. How long
-	// units take is up to the grid's Work.
+	// Speed is the true speed of its processor, from its next start on, where 1 or 0 is typical. The agent measures it with noise.
+	// How long units take is up to the grid's Work.
 	Speed float64
 	// Cores is the number of slots, from its next start on; 0: Slots.
 	Cores int
@@ -67,11 +67,12 @@ type Machine struct {
 
 	prepareErr error // guarded by the lock of the grid's runs
 
-	grid  *Grid
-	grant identity.Grant // that it enrolled with last
-	heard heard
-	disk  disk
-	skew  atomic.Int64 // of its clock, in nanoseconds
+	grid     *Grid
+	grant    identity.Grant // that it enrolled with last
+	heard    heard
+	disk     disk
+	skew     atomic.Int64 // of its clock, in nanoseconds
+	slowdown atomic.Int64 // see SlowDown
 	// overhead is the CPU time that the agent itself has taken, in nanoseconds.
 	overhead atomic.Int64
 	cutting  atomic.Bool          // its power is being cut
@@ -232,7 +233,7 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	if m.Owner != nil {
 		owner.Signals = simulatedPC{Signals: owner.Signals, cores: cores, pollSlowdown: m.Owner.PollSlowdown}
 	}
-	m.runner = &runner{m: m, allowed: cmp.Or(m.Cores, Slots), speed: uint32(1000 * m.Speed)}
+	m.runner = &runner{m: m, allowed: cmp.Or(m.Cores, Slots), speed: m.speedometer()}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
 		State: m.State, Network: network, Quota: m.Quota, Cores: cores, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",
 		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Native: m.Native, SandboxChecks: m.SandboxChecks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,

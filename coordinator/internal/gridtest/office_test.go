@@ -13,12 +13,13 @@ import (
 
 func withoutCopies(m *manifest.Manifest) { m.Copies = manifest.NoCopies }
 
-// One of three PCs is ten times slower, for a reason that its speed index does not show. The others alone need 15 minutes.
+// One of three PCs becomes ten times slower after it has measured its speed. The others alone need 15 minutes.
 func TestOfficeWithASlowPC(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if u.On == g.Agents[2] {
+				u.On.SlowDown(10)
 				return gridtest.Takes(50 * time.Minute)(u)
 			}
 			return gridtest.Takes(5 * time.Minute)(u)

@@ -31,7 +31,7 @@ type Result struct {
 	Failure jobs.Failure  // zero: it succeeds
 	Err     error         // the machine's own fault: the unit has not run
 	Saves   bool          // it gives checkpoints
-	Blocks  time.Duration // how long it takes CPU time, and none after that; 0: nobody says whether it does
+	Blocks  time.Duration // how long it takes CPU time, and none after that; 0: all the time
 	Spoils  int           // checkpoints from this one on are garbage, if above zero
 	Memory  uint64        // bytes that it needs after half of its time; it is killed then if its limit is lower
 
@@ -150,7 +150,7 @@ func (g *Grid) Started() int {
 // runner stands for the executor of a machine: units take time and nothing else.
 type runner struct {
 	m     *Machine
-	speed uint32
+	speed *executor.Speedometer
 
 	mu       sync.Mutex // guards everything below and the paces
 	allowed  int
@@ -173,7 +173,7 @@ type pace struct {
 }
 
 // Speed implements an optional method of the worker's Runner.
-func (r *runner) Speed() uint32 { return r.speed }
+func (r *runner) Speed() uint32 { return r.speed.Speed() }
 
 // Allow implements the worker's Runner.
 func (r *runner) Allow(n int) error {
@@ -347,6 +347,7 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 	p := r.begin(u, res.Memory, kill)
 	defer p.end()
 	runs.setPace(run, p)
+	u.Started()
 	reached, err := s.runFor(ctx, p, from, res)
 	if errors.Is(err, errTimeout) {
 		res.Outcome, res.Failure, err = record.Outcome{}, jobs.Failure{Kind: jobs.FailureTimeout, Text: err.Error()}, nil
@@ -355,6 +356,9 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 	times := jobs.Times{CPU: reached - from, Wall: reached - from}
 	if err != nil {
 		return executor.Result{Times: times}, err
+	}
+	if u.ReplacesRun() {
+		res.Outcome.Stderr = append(res.Outcome.Stderr, jobs.CopyLine(jobs.ReplacedRun)...)
 	}
 	return executor.Result{Outcome: res.Outcome, Failure: res.Failure, Times: times, Memory: res.Memory, Observation: res.Observation}, nil
 }

@@ -1,6 +1,7 @@
 package gridtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,9 +55,6 @@ func stateOf(c *executor.Checkpoint, program jobs.Digest, number uint64) (at tim
 	return at, of, nil
 }
 
-// meterEvery is how often somebody says what CPU time a unit has taken.
-const meterEvery = 10 * time.Second
-
 // errTimeout ends a unit that has gone on for longer than it may.
 var errTimeout = errors.New("ran too long")
 
@@ -67,7 +65,7 @@ func (s *saves) runFor(ctx context.Context, p *pace, from time.Duration, res Res
 		return min(from+far, res.Takes)
 	}
 	saved, metered := time.Duration(0), time.Duration(0) // how far it was then
-	saves, meters := res.Saves && s.unit.Save != nil, res.Blocks > 0 && s.unit.Used != nil
+	saves, meters := res.Saves && s.unit.Save != nil, s.unit.Used != nil
 	if saves && s.unit.Resume != nil {
 		s.last.Sequence = s.unit.Resume.Sequence
 	}
@@ -87,7 +85,7 @@ func (s *saves) runFor(ctx context.Context, p *pace, from time.Duration, res Res
 			now, next = s.unit.Now, min(next, saved+s.unit.Interval-far)
 		}
 		if meters {
-			next = min(next, metered+meterEvery-far)
+			next = min(next, metered+executor.MeterInterval-far)
 		}
 		if timer.Reset(next); !going {
 			timer.Stop()
@@ -106,9 +104,9 @@ func (s *saves) runFor(ctx context.Context, p *pace, from time.Duration, res Res
 		if far, going = p.so(); !going {
 			continue
 		}
-		if meters && far >= metered+meterEvery {
+		if meters && far >= metered+executor.MeterInterval {
 			metered = far
-			s.unit.Used(min(far, res.Blocks))
+			s.unit.Used(p.runner.usage(far, cmp.Or(res.Blocks, far)))
 		}
 		if due := saves && far >= saved+s.unit.Interval && from+far < res.Takes; due || asked {
 			if due {

@@ -31,7 +31,7 @@ func unevenTimes(seed uint64, shortest time.Duration) []time.Duration {
 	return times
 }
 
-// runUnevenJob runs a job on six idle PCs that report equal speeds. The first PC to start a unit is really slower by a factor.
+// runUnevenJob runs a job on six idle PCs of equal speeds. The first PC to start a unit then becomes slower by a factor.
 // It returns the job's duration relative to its longest unit, and the share of CPU time that was wasted.
 func runUnevenJob(t *testing.T, times []time.Duration, cores, slowdown int) (duration, waste float64) {
 	synctest.Test(t, func(t *testing.T) {
@@ -46,6 +46,7 @@ func runUnevenJob(t *testing.T, times []time.Duration, cores, slowdown int) (dur
 		var slow atomic.Pointer[gridtest.Machine]
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if slow.CompareAndSwap(nil, u.On); slow.Load() == u.On {
+				u.On.SlowDown(slowdown)
 				return gridtest.Takes(time.Duration(slowdown) * times[u.Number])(u)
 			}
 			return gridtest.Takes(times[u.Number])(u)

@@ -1068,7 +1068,7 @@ type ExchangeRequest struct {
 	NotStarted bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
 	// Only with aside, from another steward of the shard.
 	RunLog *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
-	// Of the held bundles that started at least ten seconds ago.
+	// Of the held bundles that started at least ten seconds ago. A copy, and a bundle that was leased long ago, is listed from its start.
 	Progress []*RunProgress `protobuf:"bytes,22,rep,name=progress,proto3" json:"progress,omitempty"`
 	// Units that have failed on this agent under a trial lease. The steward forgets the agent's earlier checkpoints of them.
 	DiscardedCheckpoints []uint64 `protobuf:"varint,23,rep,packed,name=discarded_checkpoints,json=discardedCheckpoints,proto3" json:"discarded_checkpoints,omitempty"`
@@ -1249,6 +1249,7 @@ type RunProgress struct {
 	// the frozen unit, or the PC sleeps.
 	KeptMs uint64 `protobuf:"varint,3,opt,name=kept_ms,json=keptMs,proto3" json:"kept_ms,omitempty"`
 	// The time since the run started or resumed. Without exact it includes frozen time, so that it does not show the owner's visits.
+	// A hindered run then reports half of it.
 	RunningMs uint64 `protobuf:"varint,4,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	// A steward granted the lease as a copy of another run.
 	Copy bool `protobuf:"varint,5,opt,name=copy,proto3" json:"copy,omitempty"`
@@ -1256,12 +1257,14 @@ type RunProgress struct {
 	Stalled bool `protobuf:"varint,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	// The times above are of the bundle's furthest running unit. This is the time of its other running and finished units.
 	OtherUnitsMs uint64 `protobuf:"varint,7,opt,name=other_units_ms,json=otherUnitsMs,proto3" json:"other_units_ms,omitempty"`
-	// The times contain no frozen time, and the run is not frozen. An agent reports that only for a bundle in ExchangeReply.contested.
+	// The times contain no frozen or otherwise lost time, and the run is not frozen. An agent reports that only for a bundle in ExchangeReply.contested.
 	Exact bool `protobuf:"varint,8,opt,name=exact,proto3" json:"exact,omitempty"`
 	// For a contested bundle: the run's CPU time for each core and second, in microseconds; 0: unknown.
 	CpuUsPerSecond uint32 `protobuf:"varint,9,opt,name=cpu_us_per_second,json=cpuUsPerSecond,proto3" json:"cpu_us_per_second,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Each running unit of the bundle has lost more time to this PC than it has run, and at least 15 s. The reason is not sent.
+	Hindered      bool `protobuf:"varint,10,opt,name=hindered,proto3" json:"hindered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RunProgress) Reset() {
@@ -1355,6 +1358,13 @@ func (x *RunProgress) GetCpuUsPerSecond() uint32 {
 		return x.CpuUsPerSecond
 	}
 	return 0
+}
+
+func (x *RunProgress) GetHindered() bool {
+	if x != nil {
+		return x.Hindered
+	}
+	return false
 }
 
 // AgentMemory lets a steward match bundles to agents, in a job whose memory limit grows.
@@ -1644,7 +1654,9 @@ type ExchangeReply struct {
 	// The bundles in lend that have exceeded a memory limit.
 	Outgrown []*OutgrownBundle `protobuf:"bytes,12,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
 	// The caller's bundles between whose runs the steward must choose. It needs their exact progress for that.
-	Contested     []uint64 `protobuf:"varint,13,rep,packed,name=contested,proto3" json:"contested,omitempty"`
+	Contested []uint64 `protobuf:"varint,13,rep,packed,name=contested,proto3" json:"contested,omitempty"`
+	// The bundles in copies whose further run has no known problem. The caller marks their results, so that the submitter is warned.
+	Backstops     []uint64 `protobuf:"varint,14,rep,packed,name=backstops,proto3" json:"backstops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1766,6 +1778,13 @@ func (x *ExchangeReply) GetOutgrown() []*OutgrownBundle {
 func (x *ExchangeReply) GetContested() []uint64 {
 	if x != nil {
 		return x.Contested
+	}
+	return nil
+}
+
+func (x *ExchangeReply) GetBackstops() []uint64 {
+	if x != nil {
+		return x.Backstops
 	}
 	return nil
 }
@@ -5148,7 +5167,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"notStarted\x12(\n" +
 	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\x120\n" +
 	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\x123\n" +
-	"\x15discarded_checkpoints\x18\x17 \x03(\x04R\x14discardedCheckpoints\"\x97\x02\n" +
+	"\x15discarded_checkpoints\x18\x17 \x03(\x04R\x14discardedCheckpoints\"\xb3\x02\n" +
 	"\vRunProgress\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12#\n" +
 	"\rcheckpoint_ms\x18\x02 \x01(\x04R\fcheckpointMs\x12\x17\n" +
@@ -5159,7 +5178,9 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\astalled\x18\x06 \x01(\bR\astalled\x12$\n" +
 	"\x0eother_units_ms\x18\a \x01(\x04R\fotherUnitsMs\x12\x14\n" +
 	"\x05exact\x18\b \x01(\bR\x05exact\x12)\n" +
-	"\x11cpu_us_per_second\x18\t \x01(\rR\x0ecpuUsPerSecond\"\xae\x01\n" +
+	"\x11cpu_us_per_second\x18\t \x01(\rR\x0ecpuUsPerSecond\x12\x1a\n" +
+	"\bhindered\x18\n" +
+	" \x01(\bR\bhindered\"\xae\x01\n" +
 	"\vAgentMemory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
 	"limitBytes\x12%\n" +
@@ -5178,7 +5199,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
 	"\x05units\x18\x04 \x03(\x04R\x05units\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xde\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xfc\x03\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -5194,7 +5215,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12,\n" +
 	"\x12usual_memory_bytes\x18\v \x01(\x04R\x10usualMemoryBytes\x123\n" +
 	"\boutgrown\x18\f \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\x12\x1c\n" +
-	"\tcontested\x18\r \x03(\x04R\tcontested\"\x8a\x01\n" +
+	"\tcontested\x18\r \x03(\x04R\tcontested\x12\x1c\n" +
+	"\tbackstops\x18\x0e \x03(\x04R\tbackstops\"\x8a\x01\n" +
 	"\x0eUnhealthyAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12,\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12\x1a\n" +

@@ -16,3 +16,6 @@ func CPUTime() time.Duration {
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
+
+// PreciseNow returns the time with a resolution of microseconds or better.
+func PreciseNow() time.Time { return time.Now() }

@@ -19,3 +19,10 @@ func CPUTime() time.Duration {
 func span(t windows.Filetime) time.Duration {
 	return time.Duration(int64(t.HighDateTime)<<32|int64(t.LowDateTime)) * 100
 }
+
+// PreciseNow returns the time with a resolution of microseconds or better. That of time.Now is up to 16 ms on Windows.
+func PreciseNow() time.Time {
+	var now windows.Filetime
+	windows.GetSystemTimePreciseAsFileTime(&now)
+	return time.Unix(0, now.Nanoseconds())
+}

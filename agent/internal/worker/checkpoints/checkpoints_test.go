@@ -41,7 +41,7 @@ func newFixture(t *testing.T) *fixture {
 	f.shard = &Shard{ID: id, Job: job, Runtime: "r", Link: stewards.New(id, job.Manifest)}
 	f.shard.Leases = lease.NewTable(job.Manifest, 0, f.shard.ForgetOffers)
 	f.OpenShard(f.shard, time.Now())
-	f.shard.Leases.Accept([]*gridv1.Run{{Count: 1}})
+	f.shard.Leases.Accept([]*gridv1.Run{{Count: 1}}, time.Now())
 	f.unit = f.shard.Leases.Take(1)[0]
 	return f
 }

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"slices"
+	"time"
 
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs/record"
@@ -24,13 +25,13 @@ func (t *Table) InShard(r *gridv1.Run) bool {
 
 // Accept queues the units of newly granted leases and returns their bundles. The steward is not trusted: Accept ignores
 // runs outside the shard, bundles that it already has, and everything beyond its limits.
-func (t *Table) Accept(granted []*gridv1.Run) (accepted []*Bundle) {
+func (t *Table) Accept(granted []*gridv1.Run, now time.Time) (accepted []*Bundle) {
 	for _, r := range granted {
 		if !t.InShard(r) {
 			continue
 		}
 		for i := uint64(0); i < uint64(r.GetCount()) && len(t.bundles) < MaxHeld && len(t.queue) < maxQueued; i++ {
-			if b := t.acceptBundle(r.GetFirst()+i, r); b != nil {
+			if b := t.acceptBundle(r.GetFirst()+i, r, now); b != nil {
 				accepted = append(accepted, b)
 			}
 		}
@@ -38,7 +39,7 @@ func (t *Table) Accept(granted []*gridv1.Run) (accepted []*Bundle) {
 	return accepted
 }
 
-func (t *Table) acceptBundle(number uint64, r *gridv1.Run) *Bundle {
+func (t *Table) acceptBundle(number uint64, r *gridv1.Run, now time.Time) *Bundle {
 	if t.Has(number) {
 		return nil
 	}
@@ -47,7 +48,7 @@ func (t *Table) acceptBundle(number uint64, r *gridv1.Run) *Bundle {
 	if len(units) == 0 {
 		return nil
 	}
-	b := &Bundle{Number: number, Attempt: r.GetAttempt(), Trial: r.GetTrial(), unfinished: len(units), isNew: true}
+	b := &Bundle{Number: number, Attempt: r.GetAttempt(), Trial: r.GetTrial(), unfinished: len(units), isNew: true, leasedAt: now}
 	t.bundles[number] = b
 	for _, unit := range units {
 		t.queue = append(t.queue, Unit{b, unit})
@@ -89,15 +90,16 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 	})
 }
 
-// SetCopies records which bundles are copies. All others are not, or no longer. It must follow each call of Accept. A unit that resumes
+// SetCopies records which bundles are copies, and which of those are backstops. It must follow each call of Accept. A unit that resumes
 // after being parked never counts as a copy.
-func (t *Table) SetCopies(copies []*gridv1.Run) {
+func (t *Table) SetCopies(copies []*gridv1.Run, backstops []uint64) {
 	listed := map[uint64]bool{}
 	for _, number := range Numbers(copies) {
 		listed[number] = true
 	}
 	for number, b := range t.bundles {
 		b.isCopy = listed[number] && b.state == active
+		b.isBackstop.Store(listed[number] && slices.Contains(backstops, number))
 		if b.isNew {
 			b.isNew, b.grantedAsCopy = false, b.isCopy
 		}

@@ -28,7 +28,7 @@ func newFixture(units uint64, bundle uint32) *fixture {
 }
 
 func (f *fixture) grant(first uint64, count uint32, units ...uint64) []*Bundle {
-	return f.Accept([]*gridv1.Run{{First: first, Count: count, Units: units}})
+	return f.Accept([]*gridv1.Run{{First: first, Count: count, Units: units}}, now)
 }
 
 func (f *fixture) start(count int) (*Run, context.Context) {
@@ -116,7 +116,7 @@ func TestParkedUnitIsHeldAgainWhenItThaws(t *testing.T) {
 	if f.UnparkIfThawed(r); len(f.held()) != 1 || f.changes != 2 || ctx.Err() != nil {
 		t.Fatalf("after the thaw, %v are held, with %d changes", f.held(), f.changes)
 	}
-	if f.SetCopies([]*gridv1.Run{{Count: 1}}); b.IsCopy() {
+	if f.SetCopies([]*gridv1.Run{{Count: 1}}, nil); b.IsCopy() {
 		t.Error("the resumed unit can be displaced")
 	}
 	f.End(r)
@@ -146,7 +146,7 @@ func TestAcceptIgnoresInvalidLeases(t *testing.T) {
 		"an impossible attempt": {Count: 1, Attempt: record.MaxAttempt + 1},
 		"units of elsewhere":    {Count: 1, Units: []uint64{55, 3, 1 << 62}},
 	} {
-		if f := newFixture(20, 2); len(f.Accept([]*gridv1.Run{run})) > 0 || f.Queued() > 0 || !f.Empty() {
+		if f := newFixture(20, 2); len(f.Accept([]*gridv1.Run{run}, now)) > 0 || f.Queued() > 0 || !f.Empty() {
 			t.Errorf("%s: %v are queued", name, f.queued())
 		}
 	}
@@ -161,7 +161,7 @@ func TestHugeRepliesAreBounded(t *testing.T) {
 	huge := slices.Repeat([]*gridv1.Run{{Count: manifest.ShardBundles}}, 1000)
 	for _, size := range []uint32{1, 1000} {
 		f := newFixture(manifest.ShardBundles*uint64(size), size)
-		if f.Accept(huge); f.Queued() > maxQueued+int(size) || f.Held() > MaxHeld {
+		if f.Accept(huge, now); f.Queued() > maxQueued+int(size) || f.Held() > MaxHeld {
 			t.Errorf("%d units in %d bundles", f.Queued(), f.Held())
 		}
 	}
@@ -182,10 +182,10 @@ func TestSkipClosed(t *testing.T) {
 func TestSetCopies(t *testing.T) {
 	f := newFixture(2, 1)
 	b := f.grant(0, 2)
-	if f.SetCopies([]*gridv1.Run{{Count: 1}, {First: 7, Count: 1}}); !f.NextIsCopy() || b[1].IsCopy() {
+	if f.SetCopies([]*gridv1.Run{{Count: 1}, {First: 7, Count: 1}}, []uint64{0, 1}); !f.NextIsCopy() || !b[0].IsBackstop() || b[1].IsCopy() || b[1].IsBackstop() {
 		t.Error("the wrong bundles are copies")
 	}
-	if f.SetCopies(nil); b[0].IsCopy() {
+	if f.SetCopies(nil, nil); b[0].IsCopy() || b[0].IsBackstop() {
 		t.Error("a bundle stays a copy after the earlier lease has ended")
 	}
 }

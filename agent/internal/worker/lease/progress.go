@@ -17,11 +17,15 @@ const (
 	minActiveCPU = stallAfter / 100
 )
 
+// minLost is the least time that a run must have lost to this machine before it counts as hindered.
+const minLost = 15 * time.Second
+
 // Sample is the state of a run's process.
 type Sample struct {
-	ExecutingSince time.Time     // zero while its files or its checkpoint are fetched
+	ExecutingSince time.Time     // zero until the executor has started the unit
 	Checkpoint     time.Duration // the CPU time, for each core, in the checkpoint from which it resumed
 	CPU            time.Duration // the total so far; 0 if unknown
+	Lost           time.Duration // the sum of executor.Usage.Lost
 }
 
 // clock measures a run's progress for heartbeats.
@@ -34,7 +38,8 @@ type clock struct {
 	frozen    bool
 	sampledAt time.Time
 
-	unfrozen      time.Duration // the true run time
+	unfrozen      time.Duration // the run time without frozen time
+	frozenFor     time.Duration // since the last interruption
 	kept, running time.Duration // as in gridv1.RunProgress
 
 	first  cpuReading // the baseline, because the process may have run other units before
@@ -46,6 +51,16 @@ type cpuReading struct{ at, cpu time.Duration }
 
 func (c *clock) total() time.Duration { return c.sample.Checkpoint + c.kept + c.running }
 
+// ran returns the run time without any time that was lost to this machine.
+func (c *clock) ran() time.Duration { return max(0, c.unfrozen-c.sample.Lost) }
+
+// isHindered reports whether the run has lost more time to this machine than it has run. The run's own duration plays no part, and neither
+// does the speed of other machines.
+func (c *clock) isHindered() bool {
+	lost := c.frozenFor + c.sample.Lost
+	return lost >= minLost && lost > c.ran()
+}
+
 // cpuUsPerSecond returns 0 until the CPU time has been measured for a while.
 func (c *clock) cpuUsPerSecond(cores int) uint32 {
 	elapsed := c.unfrozen - c.first.at
@@ -56,15 +71,18 @@ func (c *clock) cpuUsPerSecond(cores int) uint32 {
 }
 
 // Observe advances the run's clock. Only the worker's goroutine may call it. It must do so soon after the run freezes or thaws, and
-// between SetContested and Progress.
-func (r *Run) Observe(s Sample, now time.Time) {
-	c := &r.clock
+// between SetContested and Progress. It reports whether the steward needs a heartbeat now; see Bundle.MayRunElsewhere.
+func (r *Run) Observe(s Sample, now time.Time) (announce bool) {
+	c, b := &r.clock, r.Current().Bundle
 	if !s.ExecutingSince.IsZero() {
 		elapsed := max(0, now.Sub(when.Later(c.sampledAt, s.ExecutingSince)))
 		c.running += elapsed
-		if !c.frozen {
+		if c.frozen {
+			c.frozenFor += elapsed
+		} else {
 			c.unfrozen += elapsed
 		}
+		announce, b.hasExecuted = !b.hasExecuted && b.MayRunElsewhere(now), true
 	}
 	c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now
 	if c.first.cpu == 0 {
@@ -73,23 +91,25 @@ func (r *Run) Observe(s Sample, now time.Time) {
 	if s.CPU == 0 || (s.CPU-c.active.cpu).Abs() >= minActiveCPU { // The total falls if a process ends without being waited for.
 		c.active = cpuReading{c.unfrozen, s.CPU}
 	}
-	switch b := r.Current().Bundle; {
+	switch {
 	case b.state == parked:
 		r.Interrupted(now)
 	case b.contested:
-		c.running = c.unfrozen - c.kept
+		c.running = max(0, c.ran()-c.kept)
 	}
+	return announce
 }
 
 // Interrupted records that the unit could not run since the last sample, and has lost its lease. It is for the worker's goroutine.
 func (r *Run) Interrupted(now time.Time) {
-	r.clock.kept, r.clock.running, r.clock.sampledAt = r.clock.unfrozen, 0, now
+	r.clock.kept, r.clock.running, r.clock.sampledAt = r.clock.ran(), 0, now
+	r.clock.frozenFor = 0               // Other agents have had their chance, so that time is no reason for a copy.
 	r.Current().Bundle.finishedTime = 0 // The next lessee does not repeat those units.
 }
 
 // Succeeded adds an ended run's time to its bundle's progress. It is for the worker's goroutine.
 func (r *Run) Succeeded() {
-	r.Current().Bundle.finishedTime += r.clock.sample.Checkpoint + r.clock.unfrozen
+	r.Current().Bundle.finishedTime += r.clock.sample.Checkpoint + r.clock.ran()
 }
 
 // SetContested records the bundles whose exact progress the steward needs. It reports whether any of them is new.
@@ -103,11 +123,11 @@ func (t *Table) SetContested(numbers []uint64) (added bool) {
 	return added
 }
 
-// Progress describes the leased bundles that have run long enough to be worth keeping, in ascending order.
+// Progress describes the leased bundles that have run long enough to be worth keeping or may run elsewhere, in ascending order.
 func (t *Table) Progress(now time.Time) (list []*gridv1.RunProgress) {
 	clocks := map[*Bundle][]clock{}
 	for _, r := range t.runs {
-		if b := r.Current().Bundle; now.Sub(r.Started) >= steward.MinWorkToKeep {
+		if b := r.Current().Bundle; now.Sub(r.Started) >= steward.MinWorkToKeep || b.MayRunElsewhere(now) {
 			clocks[b] = append(clocks[b], r.clock)
 		}
 	}
@@ -122,11 +142,19 @@ func (t *Table) Progress(now time.Time) (list []*gridv1.RunProgress) {
 
 func (t *Table) progressOf(b *Bundle, clocks []clock) *gridv1.RunProgress {
 	p := &gridv1.RunProgress{Bundle: b.Number, Copy: b.grantedAsCopy}
+	p.Hindered = len(clocks) > 0 // A copy repeats all open units, so it must not start while one of them is healthy.
 	furthest, sum := clock{}, b.finishedTime
 	for _, c := range clocks {
+		if c.isHindered() {
+			c.running = max(c.running/2, c.ran()-c.kept) // This reveals no more than the bit does, and lets a copy overtake the run.
+		}
+		if !c.sample.ExecutingSince.IsZero() {
+			c.running = max(c.running, time.Millisecond) // That is how the steward recognises an executing unit.
+		}
 		if sum += c.total(); c.total() > furthest.total() {
 			furthest = c
 		}
+		p.Hindered = p.GetHindered() && c.isHindered()
 		p.Stalled = p.GetStalled() || c.unfrozen-c.active.at >= stallAfter
 	}
 	millis := func(d time.Duration) uint64 { return uint64(d.Milliseconds()) }

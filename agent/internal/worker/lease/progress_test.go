@@ -108,8 +108,8 @@ func TestOnlyTheGrantMakesADeliberateCopy(t *testing.T) {
 	listed := map[bool][]*gridv1.Run{true: {{Count: 1}}}
 	for _, granted := range []bool{true, false} {
 		f := newTimedFixture()
-		f.SetCopies(listed[granted])
-		f.SetCopies(listed[!granted])
+		f.SetCopies(listed[granted], nil)
+		f.SetCopies(listed[!granted], nil)
 		f.pass(1, time.Minute)
 		f.expect(t, &gridv1.RunProgress{RunningMs: minuteMs, Copy: granted})
 	}
@@ -141,4 +141,77 @@ func TestProgressIsExactOnlyWhileContested(t *testing.T) {
 	f.SetContested(nil)
 	f.pass(5, 0)
 	f.expect(t, &gridv1.RunProgress{RunningMs: 37 * minuteMs})
+}
+
+func TestRunIsHinderedOnlyByTimeLostToItsPC(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		running, lost, frozen, afterwards time.Duration
+		want                              bool
+	}{
+		"a very long run":           {running: 20 * time.Hour},
+		"frozen at its start":       {running: 2 * s, frozen: 15 * s, want: true},
+		"frozen for a moment":       {running: 2 * s, frozen: 14 * s},
+		"frozen for less than run":  {running: time.Hour, frozen: 59 * time.Minute},
+		"frozen for longer":         {running: 5 * time.Minute, frozen: 6 * time.Minute, want: true},
+		"recovered":                 {running: 2 * s, frozen: time.Minute, afterwards: time.Minute},
+		"starved":                   {running: 20 * s, lost: 19 * s, want: true},
+		"sharing a core":            {running: time.Hour, lost: 30 * time.Minute},
+		"frozen and starved add up": {running: 60 * s, lost: 20 * s, frozen: 21 * s, want: true},
+	} {
+		f := newTimedFixture()
+		f.now, f.sample.Lost = f.now.Add(c.running), c.lost
+		f.setFrozen(true)
+		f.now = f.now.Add(c.frozen)
+		f.setFrozen(false)
+		f.now = f.now.Add(c.afterwards)
+		if f.run.Observe(f.sample, f.now); f.Progress(f.now)[0].GetHindered() != c.want {
+			t.Errorf("%s: %v", name, f.Progress(f.now))
+		}
+	}
+}
+
+func TestResumedUnitIsNotHinderedByTheTimeThatItWasKept(t *testing.T) {
+	f := newTimedFixture()
+	f.pass(5, time.Minute)
+	f.setFrozen(true)
+	f.pass(10, 0)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 15 * minuteMs / 2, Hindered: true})
+	f.Release(In(All), OwnerReturnedKeep, f.now)
+	f.pass(600, 0)
+	f.setFrozen(false)
+	f.pass(1, time.Minute)
+	f.expect(t, &gridv1.RunProgress{KeptMs: 5 * minuteMs, RunningMs: minuteMs})
+}
+
+func TestBundleWithAHealthyUnitIsNotHindered(t *testing.T) {
+	f := newTimedFixture()
+	starved, _ := f.start(1)
+	f.pass(3, time.Minute)
+	starved.Observe(Sample{ExecutingSince: f.now.Add(-time.Minute), Lost: time.Minute}, f.now)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 3 * minuteMs, OtherUnitsMs: minuteMs / 2})
+}
+
+func TestStartIsAnnouncedIfTheBundleMayRunElsewhere(t *testing.T) {
+	for name, c := range map[string]struct {
+		waited time.Duration
+		copies []*gridv1.Run
+		want   *gridv1.RunProgress
+	}{
+		"at once":               {time.Second, nil, nil},
+		"after an installation": {time.Minute, nil, &gridv1.RunProgress{RunningMs: 1}},
+		"a copy":                {time.Second, []*gridv1.Run{{Count: 1}}, &gridv1.RunProgress{RunningMs: 1, Copy: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTimedFixture()
+			f.SetCopies(c.copies, nil)
+			f.now = f.now.Add(c.waited)
+			early := f.run.Observe(Sample{}, f.now)
+			started := Sample{ExecutingSince: f.now}
+			if first, again := f.run.Observe(started, f.now), f.run.Observe(started, f.now); early || first != (c.want != nil) || again {
+				t.Errorf("announced before the start: %v; at the start: %v; again: %v", early, first, again)
+			}
+			f.expect(t, c.want)
+		})
+	}
 }

@@ -18,8 +18,10 @@ package lease
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -49,7 +51,10 @@ type Bundle struct {
 	parkedAt   time.Time
 
 	isNew         bool // SetCopies has not seen it yet
+	leasedAt      time.Time
 	grantedAsCopy bool
+	isBackstop    atomic.Bool
+	hasExecuted   bool
 	contested     bool          // see SetContested
 	finishedTime  time.Duration // the run time of its successful units
 }
@@ -65,6 +70,15 @@ func (b *Bundle) Failures() int { return b.failures }
 
 // IsCopy reports whether the bundle must yield to other jobs, because another agent's run is further.
 func (b *Bundle) IsCopy() bool { return b.isCopy }
+
+// IsBackstop reports whether the bundle is a copy of a further run that has no known problem. The slot's goroutine may call it too.
+func (b *Bundle) IsBackstop() bool { return b.isBackstop.Load() }
+
+// MayRunElsewhere reports whether the bundle is a copy, or its lease is so old that it could soon get one. The steward must then learn of
+// its start at once, to stop one of two runs before a short draw can win. The slot's goroutine may call it too.
+func (b *Bundle) MayRunElsewhere(now time.Time) bool {
+	return b.grantedAsCopy || now.Sub(b.leasedAt) >= steward.MaxIdle/2
+}
 
 // ParkedAt returns when the bundle was parked, or zero if it is not parked.
 func (b *Bundle) ParkedAt() time.Time {

@@ -60,7 +60,7 @@ func run(t *testing.T, units uint64, bundle uint32, test func(*testing.T, *fixtu
 
 // finish leases some bundles, and finishes the first units of the queue with a second of CPU time each.
 func (f *fixture) finish(first uint64, bundles uint32, units int, r Result) {
-	f.shard.Leases.Accept([]*gridv1.Run{{First: first, Count: bundles}})
+	f.shard.Leases.Accept([]*gridv1.Run{{First: first, Count: bundles}}, time.Now())
 	if r.Outcome.Size() == 0 {
 		r.Outcome = inMemory([]byte("outcome"))
 	}

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -25,6 +26,8 @@ type Notices struct {
 	Omissions Notice
 	// Killed covers the units whose background processes were killed. Its Message lists their programs.
 	Killed Notice
+	// Replaced covers the units whose result is from a copy that replaced a long run.
+	Replaced Notice
 	// RestartFiles covers the units that resumed from their restart files, or could not use them.
 	RestartFiles []Notice
 	// MissingPrograms covers the units that called a program which their PC lacks. Each Message is a program's name.
@@ -62,7 +65,7 @@ func NoticesOf(unit uint64, status ledger.Status, stderr []byte) (n Notices) {
 
 // unitMessages are one unit's contribution to Notices.
 type unitMessages struct {
-	omission, killed                                string
+	omission, killed, replaced                      string
 	restartFiles, missingPrograms, missingRPackages []string
 }
 
@@ -71,18 +74,23 @@ func messagesIn(status ledger.Status, stderr []byte) unitMessages {
 	if status == ledger.Failed { // Its failure names the missing file.
 		omission = ""
 	}
+	replaced := ""
+	if bytes.Contains(tailOf(stderr), []byte(jobs.CopyLine(jobs.ReplacedRun))) {
+		replaced = jobs.ReplacedRun
+	}
 	return unitMessages{
-		strings.TrimSuffix(omission, "; "), killed, jobs.RestartMessagesIn(tailOf(stderr)), MissingPrograms(stderr), rlibrary.MissingIn(stderr),
+		strings.TrimSuffix(omission, "; "), killed, replaced, jobs.RestartMessagesIn(tailOf(stderr)), MissingPrograms(stderr), rlibrary.MissingIn(stderr),
 	}
 }
 
 func (m unitMessages) isEmpty() bool {
-	return len(m.omission)+len(m.killed)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
+	return len(m.omission)+len(m.killed)+len(m.replaced)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
 }
 
 func (n *Notices) add(unit uint64, m unitMessages) {
 	n.Omissions.count(unit, m.omission)
 	n.Killed.count(unit, m.killed)
+	n.Replaced.count(unit, m.replaced)
 	n.RestartFiles = countMessages(n.RestartFiles, unit, m.restartFiles, maxRestartNotices)
 	n.MissingPrograms = countMessages(n.MissingPrograms, unit, m.missingPrograms, maxMissingPrograms)
 	n.MissingRPackages = countMessages(n.MissingRPackages, unit, m.missingRPackages, maxMissingPrograms)

@@ -16,7 +16,7 @@ import (
 )
 
 // maxStderrTail is more than the lines that an agent appends: see jobs.RestartLine.
-const maxStderrTail = jobs.MaxEffects + 3*jobs.MaxFailureText
+const maxStderrTail = jobs.MaxEffects + 4*jobs.MaxFailureText
 
 // maxStderr is more than agents keep of a unit's standard error.
 const maxStderr = 2 << 20

@@ -65,6 +65,10 @@ func (j Job) Of(n results.Notices) (all []Warning) {
 		all = append(all, warningf("killed", "%s left background processes that were killed, so results may be incomplete: %s", j.subject(k), k.Message).
 			withHint("make your code wait for them, or stop them before it ends"))
 	}
+	if r := n.Replaced; r.Units > 0 {
+		all = append(all, warningf("replaced", "%s: %s, so results that depend on random numbers may lack a long run", j.subject(r), r.Message).
+			withHint("seed your generator with GRID_SEED, or state a timeout, which turns these copies off"))
+	}
 	if o := n.Omissions; o.Units > 0 {
 		all = append(all, j.omission(o))
 	}
