@@ -60,6 +60,9 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange, now time.Time) *gridv
 		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s, e.Slots > 0, now), Preempting: e.Preempting,
 		Progress: s.leases.Progress(now),
 	}
+	if w.o.Storage.Disk() != nil {
+		req.Held, req.Progress = nil, nil // Only finished bundles are left, and nobody should wait for results that cannot be stored.
+	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.
 	}

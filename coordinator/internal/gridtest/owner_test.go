@@ -17,7 +17,7 @@ func TestP9OwnerComesAndGoes(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		const takes, stays = 10 * time.Minute, time.Hour
 		g.Work(saves(takes))
-		j := g.Submit(1, saved)
+		j := g.Submit(1, saved, withoutCopies)
 		time.Sleep(90 * time.Second)
 		on := running(t, j, 0).On
 		on.Offer(agent.Offer{})
@@ -66,7 +66,7 @@ func TestP3GivenBack(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
-		j := g.Submit(1, saved)
+		j := g.Submit(1, saved, withoutCopies)
 		time.Sleep(5*time.Minute + 30*time.Second)
 		on := running(t, j, 0).On
 		on.Offer(agent.Offer{})
