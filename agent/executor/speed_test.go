@@ -2,6 +2,7 @@ package executor
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -13,5 +14,45 @@ func TestSpeedOf(t *testing.T) {
 		if got := speedOf(round); got != want {
 			t.Errorf("a round of %s gives speed %d, expected %d", round, got, want)
 		}
+	}
+}
+
+func TestSpeedometer(t *testing.T) {
+	const computing = 10 * time.Second
+	for name, c := range map[string]struct {
+		slowdown func(round int) time.Duration
+		want     time.Duration
+	}{
+		"as before":                   {func(int) time.Duration { return 1 }, 0},
+		"a laptop with busy cores":    {func(int) time.Duration { return 4 }, 0},
+		"a core that is slow to wake": {func(round int) time.Duration { return time.Duration(max(1, 20-round)) }, 0},
+		"most rounds are preempted":   {func(round int) time.Duration { return time.Duration(1 + 100*((round+1)%10)) }, 0},
+		"overheated":                  {func(int) time.Duration { return 10 }, 9 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := Speedometer{TimeRound: func() time.Duration { return typicalRound }}
+				speed, rounds, spent := s.Speed(), 0, time.Duration(0)
+				s.TimeRound = func() time.Duration {
+					round := typicalRound * c.slowdown(rounds)
+					rounds, spent = rounds+1, spent+round
+					return round
+				}
+				time.Sleep(time.Minute)
+				if got := s.Lost(computing); got != c.want || s.Speed() != speed {
+					t.Errorf("lost %s, expected %s; the speed was %d, and is %d", got, c.want, speed, s.Speed())
+				}
+				if c.want == 0 {
+					return
+				}
+				for range time.Hour / time.Second {
+					time.Sleep(time.Second)
+					s.Lost(computing)
+				}
+				if spent > time.Hour/1000 {
+					t.Errorf("measuring took %s of an hour", spent)
+				}
+			})
+		})
 	}
 }

@@ -18,7 +18,7 @@ func textOf(all []Warning) string {
 }
 
 func TestEveryCallerGetsEveryWarning(t *testing.T) {
-	stderr := "sh: 1: ffmpeg: not found\nthere is no package called 'sf'\n" + jobs.RestartLine("resumed") +
+	stderr := "sh: 1: ffmpeg: not found\nthere is no package called 'sf'\n" + jobs.CopyLine(jobs.ReplacedRun) + jobs.RestartLine("resumed") +
 		jobs.OmissionLine("a link\x1b[2J; "+jobs.KilledProcesses+`"sort"`)
 	for caller, own := range map[Caller][]string{
 		JobFile: {"unit 3 could not", "packages in job.yaml", "--fresh"},
@@ -30,8 +30,8 @@ func TestEveryCallerGetsEveryWarning(t *testing.T) {
 		for _, w := range all {
 			topics[w.Topic] = true
 		}
-		for _, want := range append(own, "resumed", "ffmpeg is in the package ffmpeg", "r-base, r-sf", `incomplete: "sort"`, ": a link?[2J") {
-			if text := textOf(all); !strings.Contains(text, want) || len(topics) != 5 {
+		for _, want := range append(own, "resumed", "GRID_SEED", "ffmpeg is in the package ffmpeg", "r-base, r-sf", `incomplete: "sort"`, ": a link?[2J") {
+			if text := textOf(all); !strings.Contains(text, want) || len(topics) != 6 {
 				t.Errorf("caller %d: %d topics, want %q in:\n%s", caller, len(topics), want, text)
 			}
 		}
