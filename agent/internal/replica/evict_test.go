@@ -13,7 +13,7 @@ import (
 // No other agent has these replicas, so every peer is asked about each.
 func TestHungPeerIsSkippedAfterTwoTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(5)
+		p := newPool(t, 5)
 		full := p.agents[p.members[0].ID]
 		p.agents[p.members[1].ID].hangs = true
 		for i := 0; len(full.List()) < 10; i++ {

@@ -13,7 +13,7 @@ import (
 
 func TestHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(4)
+		p := newPool(t, 4)
 		leaver, full := p.agents[p.members[0].ID], p.agents[p.members[1].ID]
 		p.members[0].Draining = true
 		checkpoint := func(author jobs.AgentID, unit uint64) blobs.Claim {

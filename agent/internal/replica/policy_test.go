@@ -30,7 +30,7 @@ func TestNeed(t *testing.T) {
 }
 
 func TestWhichCopiesMayBeDeleted(t *testing.T) {
-	p := newPool(4)
+	p := newPool(t, 4)
 	b := p.blob(1)
 	assigned, other := p.ranked(b)[0].id, p.ranked(b)[3].id
 	for name, test := range map[string]struct {

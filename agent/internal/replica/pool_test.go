@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"testing"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -53,19 +55,19 @@ type fakePool struct {
 
 // fakeAgent is one agent's store and transport.
 type fakeAgent struct {
-	*blobs.Memory
+	*blobs.Dir
 	pool  *fakePool
 	id    jobs.AgentID
 	busy  []jobs.JobID
 	hangs bool
 }
 
-func newPool(size int) *fakePool {
+func newPool(t testing.TB, size int) *fakePool {
 	p := &fakePool{agents: map[jobs.AgentID]*fakeAgent{}, content: map[jobs.Digest][]byte{}}
 	for i := range size {
 		id := jobs.AgentID{byte(i + 1)}
 		p.members = append(p.members, peer.Member{ID: id, Role: peer.Agent, Class: peer.Office, Reachable: true})
-		p.agents[id] = &fakeAgent{Memory: blobs.NewMemory(0), pool: p, id: id}
+		p.agents[id] = &fakeAgent{Dir: blobstest.NewStore(t, 0), pool: p, id: id}
 	}
 	return p
 }

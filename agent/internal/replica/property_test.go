@@ -33,7 +33,7 @@ func TestEvictionNeverRemovesWhatRepairWouldRestore(t *testing.T) {
 	for seed := range uint64(600) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			p := newPool(1 + random.IntN(7))
+			p := newPool(t, 1+random.IntN(7))
 			someStayFull := seed%2 == 0
 			copies := scatter(t, p, random, !someStayFull)
 			before := map[placedCopy]int{}

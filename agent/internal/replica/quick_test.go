@@ -49,7 +49,7 @@ func (g *growingShard) Fetched(_ jobs.JobID, pack jobs.Digest) bool {
 func TestQuickRoundExaminesOnlyNewPacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const packs = 10
-		p := newPool(4)
+		p := newPool(t, 4)
 		shard := &growingShard{pool: p, examined: map[jobs.Digest]bool{}}
 		r := p.agents[peer.Stewards(jobs.ShardID{Job: liveJob}, p.members)[0].ID].repairer()
 		boots := maps.Clone(r.pool.boots)

@@ -18,7 +18,7 @@ import (
 // A holder that hangs delays a round once, and not for each shard of which it may have blobs.
 func TestHungHolderDelaysARoundOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(2)
+		p := newPool(t, 2)
 		b := p.blob(1)
 		r, hung := p.ranked(b)[0].repairer(), p.ranked(b)[1]
 		hung.hangs = true
@@ -51,7 +51,7 @@ func TestRepairOrder(t *testing.T) {
 		"obsolete":            {missing: 1, rate: 1000, obsolete: true, deferred: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPool(4)
+			p := newPool(t, 4)
 			b, sender := p.blob(1), p.agents[p.members[0].ID]
 			must(t, sender.store(blobs.For(liveJob), b))
 			for _, m := range p.members[1:][:test.full] {
@@ -73,7 +73,7 @@ func TestRepairOrder(t *testing.T) {
 
 func TestCheckpointOfAWaitingUnit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(4)
+		p := newPool(t, 4)
 		author, parts := p.agents[p.members[0].ID], []jobs.Blob{p.blob(1), p.blob(2)}
 		note := &records.Note{Checkpoint: &record.Checkpoint{Job: liveJob, Parts: parts}, Author: author.id}
 		for _, b := range parts {
@@ -119,7 +119,7 @@ func TestRepairLeavesANewJobToTheCoordinator(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := newPool(4)
+				p := newPool(t, 4)
 				program := p.blob("program")
 				must(t, p.ranked(program)[0].store(blobs.For(liveJob), program))
 				m := &manifest.Manifest{Units: 1, Bundle: 1, Program: program, Created: time.Now().Add(-test.age)}

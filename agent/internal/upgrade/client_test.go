@@ -16,6 +16,7 @@ import (
 
 	"idlegrid/agent/internal/updater"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/release/releasetest"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -28,7 +29,7 @@ type bench struct {
 	release releasetest.Release
 	signed  *gridv1.SignedRelease
 	state   string
-	store   *blobs.Memory
+	store   *blobs.Dir
 	client  *Client
 
 	mu         sync.Mutex // guards the fields below
@@ -49,7 +50,7 @@ func run(t *testing.T, prepare func(*bench), f func(*bench)) {
 		key := releasetest.NewKey(t)
 		b := &bench{
 			t: t, system: releasetest.NewMachine(t, "1.0.0", key), release: releasetest.New(100, "1.0.1", "1.0.0"), state: t.TempDir(),
-			store: blobs.NewMemory(0), conditions: Conditions{MayDownload: true, MayInstall: true}, counts: map[string]int{},
+			store: blobstest.NewStore(t, 0), conditions: Conditions{MayDownload: true, MayInstall: true}, counts: map[string]int{},
 		}
 		signed := b.release.Sign(t, key)
 		b.signed = &gridv1.SignedRelease{List: signed.List, Signatures: signed.Signatures}

@@ -231,7 +231,7 @@ func TestManyWantASlowPeersBlob(t *testing.T) {
 		var readers sync.WaitGroup
 		for i := range 8 {
 			p := n.node(fmt.Sprint(i))
-			c := blobs.NewClient(blobs.NewMemory(0), n, p.key)
+			c := blobs.NewClient(blobstest.NewStore(t, 0), n, p.key)
 			readers.Go(func() {
 				for ctx.Err() == nil && time.Since(begun) < time.Hour {
 					_ = c.Fetch(ctx, blobs.For(job), b, members(slow)) // nobody has it to its end

@@ -233,7 +233,7 @@ func TestResumedSourceFindsItsDamage(t *testing.T) {
 		p := n.honest("p")
 		p.throttle.Set(64<<10, 1<<40)
 		b, other := blobstest.Put(t, p.store, job, randomBytes(1, 16<<20)), blobstest.Put(t, p.store, job, content)
-		p.store.Flip(b.Digest)
+		flip(t, p.store, b.Digest)
 		_, c := n.client(0)
 		for range blobs.MaxStrikes {
 			if c.Fetch(t.Context(), blobs.For(job), b, members(p)) == nil {

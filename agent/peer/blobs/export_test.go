@@ -24,13 +24,6 @@ const (
 	MaxKeep            = maxKeep
 )
 
-// Flip changes one bit of a blob.
-func (s *Memory) Flip(d jobs.Digest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.data[d][0] ^= 1
-}
-
 // Ref writes the name of a claim's file and reads it again.
 func Ref(c Claim, d jobs.Digest) (Claim, jobs.Digest, bool) {
 	return parseRef(path.Base(refName(c, d)))

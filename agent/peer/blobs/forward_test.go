@@ -43,7 +43,7 @@ func newForwardPool(t *testing.T, n *network, size int, fakes map[int]*fake) *fo
 			n.serve(m.Address, fakes[i])
 			continue
 		}
-		holder.store = blobs.NewMemory(0)
+		holder.store = blobstest.NewStore(n.t, 0)
 		own := blobs.NewClient(holder.store, n, holder.key)
 		own.Throttle = &holder.throttle
 		n.serve(m.Address, blobs.NewService(blobs.ServiceOptions{

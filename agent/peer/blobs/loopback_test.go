@@ -92,7 +92,7 @@ func TestLoopbackRoles(t *testing.T) {
 	a := newMachine(t, grid)
 	b := blobstest.Put(t, a.store, job, content)
 	operator := grid.Role(peer.Operator, "it")
-	store := blobs.NewMemory(0)
+	store := blobstest.NewStore(t, 0)
 	d := dialer(t, grid, operator)
 	if err := blobs.NewClient(store, d, operator.Key).Fetch(t.Context(), blobs.For(job), b, []peer.Member{a.Member}); err != nil {
 		t.Error(err)

@@ -100,7 +100,7 @@ func (c linkConn) Write(p []byte) (done int, err error) {
 type node struct {
 	peer.Member
 	key   ed25519.PrivateKey
-	store *blobs.Memory
+	store *blobs.Dir
 	rules rules
 
 	throttle blobs.Throttle
@@ -150,7 +150,7 @@ func (n *network) honest(name string) *node {
 // small is an honest peer whose store has a quota.
 func (n *network) small(name string, quota int64) *node {
 	p := n.node(name)
-	p.store = blobs.NewMemory(quota)
+	p.store = blobstest.NewStore(n.t, quota)
 	n.serve(name, blobs.NewService(blobs.ServiceOptions{
 		Store: p.store, Policy: &p.rules, Key: p.key, Allow: p.rules.check, Throttle: &p.throttle,
 	}))
@@ -282,7 +282,7 @@ func (n *network) raw(p *node) gridv1.BlobsClient {
 // client returns a peer that only calls, and its client.
 func (n *network) client(quota int64) (*node, *blobs.Client) {
 	p := n.node("self")
-	p.store = blobs.NewMemory(quota)
+	p.store = blobstest.NewStore(n.t, quota)
 	c := blobs.NewClient(p.store, n, p.key)
 	c.Throttle = &p.throttle
 	n.t.Cleanup(c.Close)

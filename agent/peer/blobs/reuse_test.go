@@ -32,7 +32,7 @@ func TestReuseKeepsOnlyTheBlobsOfRelatedJobs(t *testing.T) {
 	} {
 		inBubble(t, func(t *testing.T, n *network) {
 			earlier, foreign, next := blobstest.Job(1), blobstest.Job(2), blobstest.Job(3)
-			p, store := n.node("p"), blobs.NewMemory(0)
+			p, store := n.node("p"), blobstest.NewStore(t, 0)
 			n.serve("p", blobs.NewService(blobs.ServiceOptions{
 				Store: store, Policy: &oneRelatedJob{rules{write: test.write}, earlier}, Key: p.key,
 				Allow: func(context.Context, string) (identity.Caller, error) { return identity.Caller{Role: test.role}, nil },
@@ -67,7 +67,7 @@ func TestKeepAllIsDurableAndSkipsMissingBlobs(t *testing.T) {
 }
 
 func TestHasOtherJob(t *testing.T) {
-	store, current := blobs.NewMemory(0), blobstest.Job(3)
+	store, current := blobstest.NewStore(t, 0), blobstest.Job(3)
 	var shared jobs.Digest
 	for n := 1; n <= 3; n++ {
 		shared = blobstest.Put(t, store, blobstest.Job(n), []byte("shared")).Digest
@@ -86,7 +86,7 @@ func TestHasOtherJob(t *testing.T) {
 }
 
 func TestKeptFor(t *testing.T) {
-	store := blobs.NewMemory(0)
+	store := blobstest.NewStore(t, 0)
 	blobstest.Put(t, store, blobstest.Job(1), []byte("other"))
 	blobstest.Put(t, store, blobstest.Job(1), []byte("shared"))
 	want := []jobs.Blob{blobstest.Put(t, store, blobstest.Job(2), []byte("shared"))}

@@ -99,7 +99,7 @@ func TestGetFindsAFlippedBit(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := n.honest("p")
 		b := blobstest.Put(t, p.store, job, []byte("will rot"))
-		p.store.Flip(b.Digest)
+		flip(t, p.store, b.Digest)
 		_, err := get(t, n, p, job, b.Digest)
 		expectKind(t, err, jobs.Corrupt)
 		if p.store.Has(b.Digest) {
@@ -175,7 +175,7 @@ func TestPutRefuses(t *testing.T) {
 		{"the zero job", list{header(jobs.JobID{}, b)}, rules{}, jobs.Invalid},
 		{"a negative size", list{sized(-1)}, rules{}, jobs.Invalid},
 		{"the largest size", list{sized(1<<63 - 1)}, rules{}, jobs.Invalid},
-		{"more than the store has", list{sized(11)}, rules{}, jobs.Exhausted},
+		{"more than the store has", list{sized(1<<20 + 1)}, rules{}, jobs.Exhausted},
 		{"messages without data", list{header(job, b), {}, {}}, rules{}, jobs.Invalid},
 		{"too little", list{header(job, b), data("012345678")}, rules{}, jobs.Corrupt},
 		{"no data", list{header(job, b)}, rules{}, jobs.Corrupt},
@@ -188,12 +188,12 @@ func TestPutRefuses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
-				p := n.small("p", 10)
+				p := n.small("p", 1<<20)
 				p.rules = test.rules
 				_, err := put(t, n, p, test.messages...)
 				expectKind(t, err, test.kind)
-				if list := p.store.List(); len(list) > 0 {
-					t.Errorf("stored %v", list)
+				if list := p.store.List(); len(list) > 0 || p.store.Room() != 1<<20 {
+					t.Errorf("stored %v, and has room for %d bytes", list, p.store.Room())
 				}
 				p.rules = rules{}
 				if _, err := put(t, n, p, header(job, b), data("01234"), data("56789")); err != nil {
@@ -232,7 +232,7 @@ func TestPutOfAKnownBlob(t *testing.T) {
 		if _, err := put(t, n, p, header(otherJob, b), content); err != nil || !p.store.Holds(otherJob, b.Digest) {
 			t.Errorf("a blob that is kept for another job: %v", err)
 		}
-		p.store.Flip(b.Digest)
+		flip(t, p.store, b.Digest)
 		_, err = put(t, n, p, header(job, b))
 		expectKind(t, err, jobs.Corrupt)
 		if _, err := put(t, n, p, header(job, b), content); err != nil {

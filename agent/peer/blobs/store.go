@@ -11,8 +11,7 @@ import (
 	"idlegrid/jobs"
 )
 
-// Store keeps blobs. Dir and Memory are the two there are; package blobstest holds their law. All methods
-// may be called at the same time.
+// Store keeps blobs. Dir implements it. All methods may be called at the same time.
 type Store interface {
 	// Put reads b's bytes from r and keeps them as the claim says; when it returns nil they are durable. Bytes
 	// that are not b's are an error of kind Corrupt, a full store one of kind Exhausted, and nothing is

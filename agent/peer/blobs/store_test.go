@@ -17,27 +17,16 @@ import (
 	"idlegrid/jobs"
 )
 
-func TestMemory(t *testing.T) {
-	blobstest.Run(t, blobstest.Harness{
-		New:  func(_ *testing.T, quota int64) blobs.Store { return blobs.NewMemory(quota) },
-		Flip: func(_ *testing.T, s blobs.Store, d jobs.Digest) { s.(*blobs.Memory).Flip(d) },
-	})
-}
-
-func TestDir(t *testing.T) {
-	blobstest.Run(t, blobstest.Harness{
-		New:    func(t *testing.T, quota int64) blobs.Store { return openDir(t, newFolder(t), quota) },
-		Reopen: reopen,
-		Flip: func(t *testing.T, s blobs.Store, d jobs.Digest) {
-			name := pathOf(t, s.(*blobs.Dir), d)
-			data, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			data[len(data)-1] ^= 1
-			writeFile(t, name, string(data))
-		},
-	})
+// flip changes one bit of a blob behind the store's back.
+func flip(t *testing.T, s *blobs.Dir, d jobs.Digest) {
+	t.Helper()
+	name := pathOf(t, s, d)
+	data, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[0] ^= 1
+	writeFile(t, name, string(data))
 }
 
 // newFolder returns a path below the test's folder that is not there yet, a new one each time.
@@ -73,14 +62,14 @@ func pathOf(t *testing.T, s *blobs.Dir, d jobs.Digest) string {
 }
 
 // reopen leaves what the middle of several Puts and deletions leaves, and opens the folder again.
-func reopen(t *testing.T, s blobs.Store) blobs.Store {
+func reopen(t *testing.T, s *blobs.Dir) *blobs.Dir {
 	t.Helper()
 	list := s.List()
 	var folder string
 	if len(list) > 0 {
-		folder = filepath.Dir(pathOf(t, s.(*blobs.Dir), list[0].Blob.Digest))
+		folder = filepath.Dir(pathOf(t, s, list[0].Blob.Digest))
 	} else {
-		folder = folderOf(t, s.(*blobs.Dir))
+		folder = folderOf(t, s)
 		if err := s.Delete(jobs.DigestOf(nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +101,7 @@ func TestDirCleansUp(t *testing.T) {
 	}
 	expectFiles(t, folder, b.String(), jobs.DigestOf(nil).String())
 	writeFile(t, filepath.Join(folder, "README"), "not ours")
-	s = reopen(t, s).(*blobs.Dir)
+	s = reopen(t, s)
 	want := []string{b.String(), jobs.DigestOf(nil).String(), "README"}
 	expectFiles(t, folder, want...)
 	expectFiles(t, filepath.Join(folder, "refs"),

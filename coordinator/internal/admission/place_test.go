@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
@@ -56,7 +57,7 @@ func newPlace(t *testing.T) *place {
 	})
 	p.options = Options{
 		Config:    Config{MaxAgents: 2, MaxJobsPerSubmitter: 2, MaxUnits: 10, MaxMemoryMiB: 64, MaxTimeoutMinutes: 1, MaxKeepDays: 1, MaxJobMiB: 1, MaxDiskMiB: 4, RenewWithin: 90 * day},
-		Authority: p.grid.Authority, Identity: func() *identity.Identity { return own }, Store: store, Blobs: blobs.NewMemory(0),
+		Authority: p.grid.Authority, Identity: func() *identity.Identity { return own }, Store: store, Blobs: blobstest.NewStore(t, 0),
 		Members: func() []peer.Member { return p.members }, GossipKeys: [][]byte{[]byte("gossip key")},
 		PacketKey:    func(jobs.AgentID) (*gridv1.PacketKey, error) { return &gridv1.PacketKey{}, nil },
 		Enrolled:     func(jobs.AgentID, *gridv1.MachineDetails) error { return nil },

@@ -16,6 +16,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -165,7 +166,7 @@ func (g *grid) compareRandom(id jobs.JobID, units, n int) {
 	}
 	dialer := dialer(login)
 	defer dialer.Close()
-	p := packs{store: blobs.NewMemory(0), from: g.members(g.agents[0])}
+	p := packs{store: blobstest.NewStore(g.t, 0), from: g.members(g.agents[0])}
 	p.client = blobs.NewClient(p.store, dialer, login.Key)
 	reported := map[uint64]*record.Report{}
 	for shard := range uint32((units + manifest.ShardBundles - 1) / manifest.ShardBundles) {

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
@@ -191,7 +192,7 @@ func (s *scribe) checkStored(folder string, intact map[string]bool) error {
 func (s *scribe) fetchStored(from *daemon, id jobs.AgentID) error {
 	dialer := s.dialer()
 	defer dialer.Close()
-	client := blobs.NewClient(blobs.NewMemory(0), dialer, s.id.Key)
+	client := blobs.NewClient(blobstest.NewStore(s.g.t, 0), dialer, s.id.Key)
 	members := []peer.Member{{ID: id, Address: from.addresses().Grid, Role: peer.Agent}}
 	var err error
 	for _, b := range s.stored {

@@ -16,6 +16,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
@@ -203,5 +204,6 @@ func (u *User) Fetch(j *Job, b jobs.Blob, from *Machine) error {
 	if !ok {
 		u.grid.T.Fatalf("%s is no member in its own eyes", from.IP)
 	}
-	return blobs.NewClient(blobs.NewMemory(0), u.Dialer, u.Identity.Key).Fetch(ctx, blobs.Claim{Job: j.ID, Kind: blobs.Cached}, b, []peer.Member{m})
+	store := blobstest.NewStore(u.grid.T, 0)
+	return blobs.NewClient(store, u.Dialer, u.Identity.Key).Fetch(ctx, blobs.Claim{Job: j.ID, Kind: blobs.Cached}, b, []peer.Member{m})
 }

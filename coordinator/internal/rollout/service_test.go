@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/release/releasetest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -50,7 +51,7 @@ func TestCoordinatorHaltsOnItsOwnFaults(t *testing.T) {
 	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, nil)
 	must(err)
 	defer db.Close()
-	c, store, r := &coordinator{db: db}, blobs.NewMemory(0), releasetest.New(10, "1.0.1")
+	c, store, r := &coordinator{db: db}, blobstest.NewStore(t, 0), releasetest.New(10, "1.0.1")
 	s, err := New(Options{Store: c, Blobs: store, Members: func() []peer.Member { return nil }, Inventory: c, Rollback: c, Log: slog.New(slog.DiscardHandler)})
 	must(err)
 	blob := packages(r.Release)[0]

@@ -18,6 +18,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/jobtest"
@@ -32,7 +33,7 @@ import (
 type scene struct {
 	*jobtest.Pool
 	seeder *seeding.Seeder
-	blobs  *blobs.Memory
+	blobs  *blobs.Dir
 
 	mu       sync.Mutex // guards everything below
 	steps    []string   // push, blob and fresh, in order; pushes to several agents at once are one step
@@ -46,7 +47,7 @@ type scene struct {
 
 func newScene(t *testing.T, agents int) *scene {
 	s := &scene{
-		Pool: jobtest.NewPool(t, agents), blobs: blobs.NewMemory(0),
+		Pool: jobtest.NewPool(t, agents), blobs: blobstest.NewStore(t, 0),
 		pushed: map[string][]jobs.AgentID{}, off: map[jobs.AgentID]bool{}, sources: map[jobs.Digest]jobs.AgentID{},
 	}
 	s.Answer = s.answer

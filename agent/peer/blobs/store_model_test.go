@@ -1,4 +1,4 @@
-package blobstest
+package blobs_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/jobs"
 )
 
@@ -16,21 +17,21 @@ import (
 type model map[byte]map[int]bool
 
 // testModel runs random histories on a store and on a model, and compares them after each step.
-func testModel(t *testing.T, h Harness) {
+func TestStoreModel(t *testing.T) {
 	const names, owners = 4, 3
 	rapid.Check(t, func(rt *rapid.T) {
-		s, m := h.New(t, 0), model{}
+		s, m := blobstest.NewStore(t, 0), model{}
 		name := rapid.ByteRange(0, names-1)
 		owner := rapid.IntRange(0, owners-1)
 		steps := map[string]func(*rapid.T){
 			"put": func(rt *rapid.T) {
 				n, j := name.Draw(rt, "blob"), owner.Draw(rt, "job")
-				Put(t, s, Job(j), modelData(n))
+				blobstest.Put(t, s, blobstest.Job(j), modelData(n))
 				m.add(n, j)
 			},
 			"keep": func(rt *rapid.T) {
 				n, j := name.Draw(rt, "blob"), owner.Draw(rt, "job")
-				err := s.Keep(blobs.For(Job(j)), BlobOf(modelData(n)))
+				err := s.Keep(blobs.For(blobstest.Job(j)), blobstest.BlobOf(modelData(n)))
 				if (err == nil) != (m[n] != nil) {
 					rt.Fatalf("Keep: %v", err)
 				}
@@ -40,22 +41,20 @@ func testModel(t *testing.T, h Harness) {
 			},
 			"delete": func(rt *rapid.T) {
 				n := name.Draw(rt, "blob")
-				if err := s.Delete(BlobOf(modelData(n)).Digest); err != nil {
+				if err := s.Delete(blobstest.BlobOf(modelData(n)).Digest); err != nil {
 					rt.Fatal(err)
 				}
 				delete(m, n)
 			},
 			"forget": func(rt *rapid.T) {
 				j := owner.Draw(rt, "job")
-				if err := blobs.Forget(s, Job(j)); err != nil {
+				if err := blobs.Forget(s, blobstest.Job(j)); err != nil {
 					rt.Fatal(err)
 				}
 				m.forget(j)
 			},
 		}
-		if h.Reopen != nil {
-			steps["crash"] = func(*rapid.T) { s = h.Reopen(t, s) }
-		}
+		steps["crash"] = func(*rapid.T) { s = reopen(t, s) }
 		// Short histories: each step of a store on disk waits for the disk, and what can go wrong between
 		// four blobs and three jobs needs few of them.
 		step := rapid.SampledFrom(slices.Sorted(maps.Keys(steps)))
@@ -90,9 +89,9 @@ func (m model) check(t *rapid.T, s blobs.Store) {
 		t.Fatalf("%d blobs, expected %d", len(list), len(m))
 	}
 	for n, owners := range m {
-		want := blobs.Kept{Blob: BlobOf(modelData(n))}
+		want := blobs.Kept{Blob: blobstest.BlobOf(modelData(n))}
 		for j := range owners {
-			want.Claims = append(want.Claims, blobs.For(Job(j)))
+			want.Claims = append(want.Claims, blobs.For(blobstest.Job(j)))
 		}
 		slices.SortFunc(want.Claims, byJob)
 		same := func(k blobs.Kept) bool { return k.Blob == want.Blob && slices.Equal(k.Claims, want.Claims) }
