@@ -74,6 +74,14 @@
 // the processes on Windows, and uses signals otherwise. A frozen child keeps its memory; see Pool.FrozenMemory and Pool.EvictFrozen.
 // Frozen time counts towards neither a unit's timeout nor its duration.
 //
+// # Time lost to the machine
+//
+// Every ten seconds, a unit's Usage says how much time it has lost to this machine (meter.go). Two things count:
+//
+//   - Waiting for a core, if the unit has used less than half of its cores. Linux records that for each thread. On Windows it is the unused
+//     time in which no core was idle either. Other systems do not measure it.
+//   - Computing while a core takes over five times as long for a fixed loop as in the agent's first measurement (speed.go).
+//
 // # How a unit fails
 //
 //	exit     Unit.Succeeded refuses its exit code, or it exceeded the limit of standard output or /out. The latter

@@ -6,8 +6,7 @@ import (
 	"idlegrid/agent/peer/steward"
 )
 
-// notableTransfer is the estimated transfer time from which stewards are notified at once. The next regular heartbeat could come
-// after they have judged the lease to be late.
+// notableTransfer is the estimated transfer time from which stewards are notified at once, so that they extend the lease in time.
 const notableTransfer = 5 * time.Second
 
 // notableBytes is the size from which that is done on any link, because its speed may not be known yet.

@@ -20,27 +20,38 @@
 // its units' timeouts and its transfers allow. An agent that claims a bundle without a lease or progress may run it until another agent
 // gets the lease (renew.go).
 //
+// # Copies
+//
+// A program may draw its own random numbers. If a copy could replace a run because it is long, the results would lack the long runs. A run's
+// duration and the speed of other PCs are therefore no reasons for a copy. An idle agent gets one, under the same attempt number, when all
+// leases of a bundle are late for one of these reasons (copies.go):
+//
+//   - The run is hindered: its agent reports that it has lost more time to its PC than it has run (see package lease).
+//   - No unit has been executing for a minute, plus the time that the idle agent's own link would need for the lessee's transfers.
+//   - The run has stalled: it has used under 1 % of a core for ten minutes. The program may be the cause, so a bundle gets only one such
+//     copy, and a shard only as many at a time as it has successes, or one.
+//   - The lease has lasted a third of the default timeout. This backstop covers an agent that lies, and a run that spins on one PC. A shard
+//     gets one such copy at a time, whose result warns the submitter. With a stated timeout, the retry covers those cases.
+//
+// A copy gives up its slot when another job needs it. It also ends if it is hindered itself, and then goes to another PC.
+//
 // # Several runs of one bundle
 //
-// A bundle has several runs after a network outage, when a kept unit resumes beside its replacement, or when it is copied. Heartbeats
-// carry each run's progress (gridv1.RunProgress), so a steward needs no history to choose between them. It ranks the runs by their time,
-// scaled by speed, keeps the furthest, and stops the others (contest.go). A run that is behind continues in these cases:
+// A bundle also has several runs after a network outage, or when a kept unit resumes beside its replacement. Any race favours short draws, so
+// the steward ends it early. Heartbeats carry each run's progress (gridv1.RunProgress), so it needs no history for that. It ranks the runs by
+// their time, scaled by speed, keeps the furthest, and stops the others (contest.go). A run that is behind continues in these cases:
 //
-//   - It is a deliberate copy.
-//   - Only the further run has stalled, or has run far longer than the finished units.
+//   - It is a copy, and the further run still needs one.
+//   - The further run is hindered, or only that one has stalled.
 //   - The further run has resumed or is a copy, and has run without interruption for less than this one, and less than 90 minutes.
-//     Its PC may be free only for a lunch break.
-//   - Either agent has not reported its progress yet.
-//
-// Such a run gives up its slot when another job needs it, unless it is itself a resumed one or the further run has stalled. In the third
-// case it does so only once the further run has lasted half as long as this one.
+//     Its PC may be free only for a lunch break. Once it has lasted half as long, this run yields its slot to other jobs.
 //
 // Ordinary heartbeats count frozen time as progress, to hide the owner's visits. The steward therefore first tells the agents that the
-// bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress. A frozen
-// run stops no other. A checkpoint holds only CPU time, so its run time is an estimate that assumes an even use of the CPU.
+// bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress. Between a copy and its
+// original it does not wait if the one behind has run for less than 10 s. A checkpoint holds only CPU time, so its run time is an estimate.
 //
-// Progress cannot be verified. A lying agent can therefore stop honest runs, but not the copies that follow when its own lease is late.
-// Once four winners have given a bundle up, the steward stops no more of its runs (duplicates.go).
+// Progress cannot be verified. A lying agent can therefore stop honest runs, but not the backstop. Once four winners have given a bundle
+// up, the steward stops no more of its runs (duplicates.go).
 //
 // # Which units an agent gets
 //
@@ -49,17 +60,6 @@
 //   - New bundles come before others that were released without a checkpoint, because the former lessee may still have those frozen
 //     and resume them. Among the released bundles, the one with the least progress comes first.
 //   - When few units are left, they are reserved for up to 2 s for idle servers and for faster or prepared PCs (ranking.go).
-//   - A lease is late when it is older than 15 s and than 1.25 times its expected duration. An idle agent then gets a copy of it, with
-//     the same attempt number. A much faster agent gets the copy earlier (copies.go). The expected duration includes the time
-//     that the idle agent's own link would need for the lessee's transfers (transfers.go).
-//   - The expected duration is that of the longest success, scaled by speed, but at most ten times the usual one. Successes of a PC
-//     that is consistently twice as slow do not count. The first units to finish are the shortest, so the duration is extended in
-//     proportion to the units that have already run longer on other PCs, at most threefold. While those outnumber the finished
-//     ones, each success allows only one copy (expected.go).
-//   - A bundle's only run is also late when it has stalled: it has used under 1 % of a core for ten minutes. Before the first success,
-//     a lease is late after a third of the default timeout. Until that success, these two rules give a shard only one copy.
-//   - With uneven units, a PC that is slower than its speed index looks like one with the longest units. Its units are copied only
-//     once most others have finished, so the job can take about twice as long as its longest unit.
 //
 // # Failures
 //
@@ -138,9 +138,8 @@
 // is therefore listed as running only if it is its bundle's only open unit, or has been the first one for three minutes (unfinished.go).
 // That can be five minutes after its start.
 //
-// If the job states no timeout, the copies of a unit end once it has run that long on two agents, and no PC is woken for a
-// runaway (endless.go). A PC that wakes by its timer still takes that unit. Before the first success a loop looks like any long unit, so
-// it wakes as many PCs.
+// If the job states no timeout, no PC is woken for a runaway. A PC that wakes by its timer still takes that unit. Before the first success
+// a loop looks like any long unit, so it wakes as many PCs.
 //
 // # A change of stewards
 //

@@ -51,16 +51,13 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 // rankLeases sorts a bundle's leases so that the furthest is first, and returns their runs in the same order. A lessee counts as
 // silent unless it has sent a heartbeat since the given time.
 func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
-	copiesHelp := !r.isLongEverywhere(bundle)
 	var runs []contender
 	for _, g := range r.leases.grants[bundle] {
 		s := r.leases.sessions[g.agent]
-		c := contender{
+		runs = append(runs, contender{
 			progress: g.progressAt(r.now), agent: g.agent, speed: s.capability.speed(),
 			silent: s.exchangedAt.Before(since), needsCopy: !g.idleSince.IsZero() || r.reasonToCopy(g) != noReason,
-		}
-		c.copy = c.copy && copiesHelp
-		runs = append(runs, c)
+		})
 	}
 	rankRuns(runs)
 	ranked := make([]grant, len(runs))

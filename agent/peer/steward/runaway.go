@@ -52,3 +52,17 @@ func (log *runLog) runawayLimit(led *ledger.Ledger, now time.Time) runawayLimit 
 	log.limit = runawayLimit{after: after, applies: accepted >= max(1, beyond), at: now, accepted: accepted}
 	return log.limit
 }
+
+// waitingRunaways counts the units without a lessee for which no PC should be woken, because they may be endless loops. Awake agents still
+// run them. A submitter who expects very uneven units lifts this rule by stating a timeout.
+func (l *lender) waitingRunaways(led *ledger.Ledger, now time.Time) (units uint64) {
+	if !l.job.TimeoutIsDefault {
+		return 0
+	}
+	for bundle := range l.runs.units {
+		if !l.leases.isLeased(bundle) && l.isRunaway(bundle, led, now) {
+			units += uint64(len(led.OpenUnits(bundle, now)))
+		}
+	}
+	return units
+}

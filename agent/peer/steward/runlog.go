@@ -63,14 +63,7 @@ func (log *runLog) prune(led *ledger.Ledger, now time.Time) {
 	log.prunedAt = now
 }
 
-// runOf returns an agent's latest run of a bundle, or nil.
-func (log *runLog) runOf(bundle uint64, agent jobs.AgentID) *timedRun {
-	if u := log.units[bundle]; u != nil {
-		return u.runOf(agent)
-	}
-	return nil
-}
-
+// runOf returns an agent's latest run, or nil.
 func (u *timedUnit) runOf(agent jobs.AgentID) *timedRun {
 	if i := slices.IndexFunc(u.runs, func(run *timedRun) bool { return run.agent == agent }); i >= 0 {
 		return u.runs[i]

@@ -177,3 +177,18 @@ func BenchmarkRunTimes(b *testing.B) {
 		tab.l.runTimes(tab.led, tab.after(time.Microsecond).now)
 	}
 }
+
+func TestEndlessLoopWakesNoPCUnlessTheJobStatesATimeout(t *testing.T) {
+	for isDefault, want := range map[bool]uint64{true: 1, false: 0} {
+		b := newTimedTable(t, 2, 1, time.Second)
+		b.m.TimeoutIsDefault = isDefault
+		b.lends(1, 2, nil, 0, 1)
+		b.done(1, 0)
+		b.runFor(1, time.Hour, 1)
+		b.l.leases.expire(b.after(time.Hour).now)
+		if got := b.l.waitingRunaways(b.led, b.now); got != want {
+			t.Errorf("default timeout: %v; %d units wake no PC, expected %d", isDefault, got, want)
+		}
+		b.lends(4, 1, nil, 1)
+	}
+}

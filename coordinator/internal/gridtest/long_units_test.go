@@ -209,12 +209,9 @@ func TestEndlessLoopRunsOnceToTheGridsMaximum(t *testing.T) {
 			return gridtest.Takes(10 * time.Second)(u)
 		})
 		j := g.Submit(20, defaultLimits, func(m *manifest.Manifest) { m.Timeout = 30 * time.Minute })
-		time.Sleep(28 * time.Minute) // The backstop starts after 10 minutes, and ends when it has run far longer than the other units.
-		if g.Running() != 1 {
-			g.T.Errorf("the loop takes %d slots", g.Running())
-		}
-		if awaitAccepted(g, j, 19, 4*time.Minute); len(j.Runs(12)) != 2 {
-			g.T.Errorf("it started %d times, expected one run and one backstop", len(j.Runs(12)))
+		awaitAccepted(g, j, 19, 32*time.Minute)
+		if time.Sleep(time.Minute); len(j.Runs(12)) != 2 || g.Running() != 0 {
+			g.T.Errorf("it started %d times and still takes %d slots, expected one run and one backstop", len(j.Runs(12)), g.Running())
 		}
 	})
 }

@@ -12,6 +12,9 @@
 // A parked unit is a frozen process that outlives its lease. To the steward it looks released. If it thaws, the bundle is
 // listed as held again, and the steward either accepts that or tells the agent to drop it.
 //
+// A run is hindered while it has lost more time to this machine than it has run, and at least 15 s. Lost time is frozen time and
+// executor.Usage.Lost. Heartbeats carry that as one bit (progress.go), for which the steward grants a copy.
+//
 // The package has no clock and does no I/O. Only the worker's goroutine may use it, except where a method of Run says otherwise.
 package lease
 
