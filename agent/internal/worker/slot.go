@@ -17,8 +17,7 @@ import (
 	"idlegrid/jobs/ledger"
 )
 
-// errLongUnit restarts a WebAssembly unit that was batched, and so had no checkpoints and no check for stalls. A native unit keeps
-// running instead, because it might draw other random numbers the second time.
+// errLongUnit restarts a unit that was batched, and so had no checkpoints and no check for stalls.
 var errLongUnit = errors.New("it takes much longer than the job's other units")
 
 // slot is a run and the means to supervise it. Its goroutine runs the methods in this file, except for startUnits.
@@ -46,7 +45,7 @@ type slot struct {
 
 // execution is the start of a unit in the Runner.
 type execution struct {
-	at         time.Time
+	at         time.Time     // zero once the unit has ended
 	checkpoint time.Duration // see lease.Sample
 }
 
@@ -162,12 +161,12 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 	}
 	u.ReplacesRun = bundle.IsBackstop
 	u.Started = func() {
-		if sl.markExecuting(u); bundle.MayRunElsewhere(time.Now()) {
+		if sl.markExecuting(u); !sl.batched && bundle.MayRunElsewhere(time.Now()) {
 			w.loop.Nudge()
 		}
 	}
 	jobTimeout := u.Timeout
-	if sl.batched && !sl.job.Manifest.IsNative() {
+	if sl.batched {
 		u.Timeout = min(jobTimeout, checkpoints.WorthSaving)
 	} else {
 		u.Used = sl.activity.observe
@@ -183,6 +182,9 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		r, err = sl.saver.Run(ctx, u, run)
 	} else {
 		r, err = run()
+	}
+	if started := sl.execution.Load(); started != nil { // Storing the result, or fetching the next unit's files, may hang.
+		sl.execution.Store(&execution{checkpoint: started.checkpoint})
 	}
 	switch {
 	case errors.Is(context.Cause(ctx), executor.ErrStopped): // The executor reports a stop as a timeout; see applyStop.

@@ -100,10 +100,11 @@ func (j *job) demand(memory uint64) schedule.Demand {
 	return schedule.Demand{Cores: j.Manifest.UnitCores(), Memory: memory, Time: j.program.unitTime}
 }
 
-// batched reports whether a shard's units are so short that they share a slot, without checkpoints or a check for stalls.
+// batched reports whether a shard's units are so short that they share a slot, without checkpoints or a check for stalls. A long
+// one among them must then restart. Only WebAssembly is batched, because a native unit might draw other random numbers the second time.
 func (s *shard) batched() bool {
 	p := &s.job.program
-	return p.unitTime > 0 && p.unitTime <= schedule.BatchedUnitTime && !p.hasLongUnits && !s.checkpoints.HasOffers()
+	return !s.job.Manifest.IsNative() && p.unitTime > 0 && p.unitTime <= schedule.BatchedUnitTime && !p.hasLongUnits && !s.checkpoints.HasOffers()
 }
 
 // roomFor returns how many more bytes of a job's blobs can be stored.

@@ -135,6 +135,23 @@ func TestHinderedCopyMovesToAnotherPC(t *testing.T) {
 	}
 }
 
+func TestHinderedCopiesBackOff(t *testing.T) {
+	for otherPCs, want := range map[int]int{1: 2, 9: 2 * maxEndedLeases} {
+		b := newTimedTable(t, 1, 1, 0)
+		starts := 0
+		for round := range int(50 * time.Minute / DefaultPeriod) {
+			b.after(DefaultPeriod).heartbeat(1, progress{running: time.Hour, hindered: true})
+			if who := 2 + round%otherPCs; b.copiesFor(who) > 0 {
+				starts++
+				b.heartbeat(who, progress{running: 10 * time.Second, copy: true, hindered: true})
+			}
+		}
+		if starts != want {
+			t.Errorf("%d other PCs started %d copies in 50 minutes, expected %d", otherPCs, starts, want)
+		}
+	}
+}
+
 func TestAtMostThreeRunsAndAFailureDropsNone(t *testing.T) {
 	b := newTable(t, 1, 1).withRetries(0)
 	b.lends(1, 1, nil, 0)

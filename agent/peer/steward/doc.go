@@ -33,7 +33,8 @@
 //   - The lease has lasted a third of the default timeout. This backstop covers an agent that lies, and a run that spins on one PC. A shard
 //     gets one such copy at a time, whose result warns the submitter. With a stated timeout, the retry covers those cases.
 //
-// A copy gives up its slot when another job needs it. It also ends if it is hindered itself, and then goes to another PC.
+// A copy gives up its slot when another job needs it. If it is hindered itself and still behind, it ends and goes to another PC.
+// A bundle gets four such tries in half an hour, and each PC one.
 //
 // # Several runs of one bundle
 //
@@ -50,8 +51,8 @@
 // bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress. Between a copy and its
 // original it does not wait if the one behind has run for less than 10 s. A checkpoint holds only CPU time, so its run time is an estimate.
 //
-// Progress cannot be verified. A lying agent can therefore stop honest runs, but not the backstop. Once four winners have given a bundle
-// up, the steward stops no more of its runs (duplicates.go).
+// Progress cannot be verified. A lying agent can therefore stop honest runs. It can stop the backstop only by giving up its lease and
+// taking a new one. Once four winners have given a bundle up, the steward stops no more of its runs for another's progress (duplicates.go).
 //
 // # Which units an agent gets
 //

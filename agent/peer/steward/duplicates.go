@@ -38,14 +38,16 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 		r.answer.contested = append(r.answer.contested, bundle)
 	}
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
-	v := judgeRun(runs[own], runs[:own])
-	if v != keepRun && !runs[own].copy {
-		if !trusted {
-			return keepRun
-		}
+	switch v := judgeRun(runs[own], runs[:own]); {
+	case v == keepRun, runs[own].copy && (v == yieldRun || runs[own].hindered): // The further run's progress has decided nothing.
+		return v
+	case trusted:
 		r.leases.grants[bundle][0].hasWon = true
+		return v
+	case runs[own].copy:
+		return yieldRun
 	}
-	return v
+	return keepRun
 }
 
 // rankLeases sorts a bundle's leases so that the furthest is first, and returns their runs in the same order. A lessee counts as

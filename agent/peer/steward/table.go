@@ -43,7 +43,7 @@ type grant struct {
 	idleSince time.Time
 	// unverified means that the agent has the lease only because it reported progress.
 	unverified bool
-	// hasWon means that another run was told to stop or yield for this one, and was no deliberate copy.
+	// hasWon means that another run was told to stop for this one, or to yield although it is not a copy.
 	hasWon bool
 	// transferBytes is the most that the lessee has had to transfer during the lease, and transferTime how long it has had any.
 	transferBytes uint64

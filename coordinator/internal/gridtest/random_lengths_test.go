@@ -1,7 +1,6 @@
 package gridtest_test
 
 import (
-	"bytes"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,15 +24,17 @@ type study struct {
 }
 
 func (s *study) run(u gridtest.Unit) gridtest.Result {
-	if _, again := s.drawn.LoadOrStore(u.Number, true); again || u.Number%8 != 7 {
+	if _, again := s.drawn.LoadOrStore(u.Number, true); again {
+		return gridtest.Result{Takes: s.short, Outcome: record.Outcome{Stdout: []byte("redrawn")}}
+	} else if u.Number%8 != 7 {
 		return gridtest.Result{Takes: s.short, Outcome: record.Outcome{Stdout: []byte("short")}}
 	}
 	return gridtest.Result{Takes: s.long, Outcome: record.Outcome{Stdout: []byte("long")}}
 }
 
-func longRunsIn(j *gridtest.Job) (count uint64) {
+func countResults(j *gridtest.Job, text string) (count uint64) {
 	for _, outcome := range j.Outcomes() {
-		if bytes.Equal(outcome.Stdout, []byte("long")) {
+		if string(outcome.Stdout) == text {
 			count++
 		}
 	}
@@ -62,7 +63,7 @@ func TestLongRunsReachTheResults(t *testing.T) {
 		"one unit for each PC":    {8, 1, 8, time.Minute, 20 * time.Minute, false},
 		"many units for each PC":  {3, 4, 96, 20 * time.Second, 10 * time.Minute, false},
 		"a large idle pool":       {6, 16, 24, 5 * time.Second, 10 * time.Minute, false},
-		"units of milliseconds":   {3, 8, 64, time.Millisecond, 2 * time.Minute, false},
+		"units of milliseconds":   {3, 32, 400, time.Millisecond, 2 * time.Minute, false},
 		"installing takes longer": {6, 8, 24, 2 * time.Second, 5 * time.Minute, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,9 +80,12 @@ func TestLongRunsReachTheResults(t *testing.T) {
 				}
 				j := g.Submit(c.units, defaultLimits)
 				awaitAccepted(g, j, c.units, 10*c.long)
-				got, want := longRunsIn(j), c.units/8
+				got, want := countResults(j, "long"), c.units/8
 				if t.Logf("figure: %s: %d of %d long runs are in the results, after %d starts", name, got, want, g.Started()); got != want {
 					t.Error("a copy has replaced a long run")
+				}
+				if redrawn := countResults(j, "redrawn"); redrawn > 0 {
+					t.Errorf("%d results are from a second run", redrawn)
 				}
 			})
 		})
@@ -99,7 +103,7 @@ func TestLongRunSurvivesAShortVisitOfItsOwner(t *testing.T) {
 		pc.Offer(agent.Offer{})
 		g.Eventually(3*time.Minute, "the frozen run gets a copy", func() bool { return len(j.Runs(7)) == 2 })
 		pc.Offer(agent.Offer{Slots: 8})
-		if awaitAccepted(g, j, 8, 2*time.Hour); longRunsIn(j) != 1 {
+		if awaitAccepted(g, j, 8, 2*time.Hour); countResults(j, "long") != 1 {
 			t.Errorf("the copy has outlived its reason: %+v", j.Runs(7))
 		}
 	})

@@ -97,6 +97,7 @@ func (t *Table) SetCopies(copies []*gridv1.Run, backstops []uint64) {
 	for _, number := range Numbers(copies) {
 		listed[number] = true
 	}
+	backstops = backstops[:min(len(backstops), steward.MaxLease)]
 	for number, b := range t.bundles {
 		b.isCopy = listed[number] && b.state == active
 		b.isBackstop.Store(listed[number] && slices.Contains(backstops, number))

@@ -22,7 +22,7 @@ const minLost = 15 * time.Second
 
 // Sample is the state of a run's process.
 type Sample struct {
-	ExecutingSince time.Time     // zero until the executor has started the unit
+	ExecutingSince time.Time     // zero before the executor has started the unit, and after its end
 	Checkpoint     time.Duration // the CPU time, for each core, in the checkpoint from which it resumed
 	CPU            time.Duration // the total so far; 0 if unknown
 	Lost           time.Duration // the sum of executor.Usage.Lost
@@ -39,8 +39,7 @@ type clock struct {
 	sampledAt time.Time
 
 	unfrozen      time.Duration // the run time without frozen time
-	frozenFor     time.Duration // since the last interruption
-	kept, running time.Duration // as in gridv1.RunProgress
+	kept, running time.Duration // as in gridv1.RunProgress; running includes lost time
 
 	first  cpuReading // the baseline, because the process may have run other units before
 	active cpuReading // when it had last used minActiveCPU
@@ -57,8 +56,22 @@ func (c *clock) ran() time.Duration { return max(0, c.unfrozen-c.sample.Lost) }
 // isHindered reports whether the run has lost more time to this machine than it has run. The run's own duration plays no part, and neither
 // does the speed of other machines.
 func (c *clock) isHindered() bool {
-	lost := c.frozenFor + c.sample.Lost
+	lost := c.kept + c.running - c.ran() // It excludes the time before an interruption, since which other agents have had their chance.
 	return lost >= minLost && lost > c.ran()
+}
+
+// reported returns the clock as the steward may see it.
+func (c *clock) reported(contested bool) clock {
+	shown := *c
+	if contested {
+		shown.running = max(0, c.ran()-c.kept)
+	} else if c.isHindered() {
+		shown.running /= 2 // This reveals no more than the bit does, and lets a copy overtake the run.
+	}
+	if !c.sample.ExecutingSince.IsZero() {
+		shown.running = max(shown.running, time.Millisecond) // That is how the steward recognises an executing unit.
+	}
+	return shown
 }
 
 // cpuUsPerSecond returns 0 until the CPU time has been measured for a while.
@@ -70,19 +83,17 @@ func (c *clock) cpuUsPerSecond(cores int) uint32 {
 	return uint32(max(0, float64((c.sample.CPU-c.first.cpu).Microseconds())/elapsed.Seconds()/float64(cores)))
 }
 
-// Observe advances the run's clock. Only the worker's goroutine may call it. It must do so soon after the run freezes or thaws, and
-// between SetContested and Progress. It reports whether the steward needs a heartbeat now; see Bundle.MayRunElsewhere.
+// Observe advances the run's clock. Only the worker's goroutine may call it. It must do so soon after the run freezes or thaws.
+// It reports whether the steward needs a heartbeat now; see Bundle.MayRunElsewhere.
 func (r *Run) Observe(s Sample, now time.Time) (announce bool) {
 	c, b := &r.clock, r.Current().Bundle
 	if !s.ExecutingSince.IsZero() {
 		elapsed := max(0, now.Sub(when.Later(c.sampledAt, s.ExecutingSince)))
 		c.running += elapsed
-		if c.frozen {
-			c.frozenFor += elapsed
-		} else {
+		if !c.frozen {
 			c.unfrozen += elapsed
 		}
-		announce, b.hasExecuted = !b.hasExecuted && b.MayRunElsewhere(now), true
+		announce, b.executingAt = now.Sub(b.executingAt) >= steward.MaxIdle/2 && b.MayRunElsewhere(now), now
 	}
 	c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now
 	if c.first.cpu == 0 {
@@ -91,11 +102,8 @@ func (r *Run) Observe(s Sample, now time.Time) (announce bool) {
 	if s.CPU == 0 || (s.CPU-c.active.cpu).Abs() >= minActiveCPU { // The total falls if a process ends without being waited for.
 		c.active = cpuReading{c.unfrozen, s.CPU}
 	}
-	switch {
-	case b.state == parked:
+	if b.state == parked {
 		r.Interrupted(now)
-	case b.contested:
-		c.running = max(0, c.ran()-c.kept)
 	}
 	return announce
 }
@@ -103,7 +111,6 @@ func (r *Run) Observe(s Sample, now time.Time) (announce bool) {
 // Interrupted records that the unit could not run since the last sample, and has lost its lease. It is for the worker's goroutine.
 func (r *Run) Interrupted(now time.Time) {
 	r.clock.kept, r.clock.running, r.clock.sampledAt = r.clock.ran(), 0, now
-	r.clock.frozenFor = 0               // Other agents have had their chance, so that time is no reason for a copy.
 	r.Current().Bundle.finishedTime = 0 // The next lessee does not repeat those units.
 }
 
@@ -145,17 +152,12 @@ func (t *Table) progressOf(b *Bundle, clocks []clock) *gridv1.RunProgress {
 	p.Hindered = len(clocks) > 0 // A copy repeats all open units, so it must not start while one of them is healthy.
 	furthest, sum := clock{}, b.finishedTime
 	for _, c := range clocks {
-		if c.isHindered() {
-			c.running = max(c.running/2, c.ran()-c.kept) // This reveals no more than the bit does, and lets a copy overtake the run.
-		}
-		if !c.sample.ExecutingSince.IsZero() {
-			c.running = max(c.running, time.Millisecond) // That is how the steward recognises an executing unit.
-		}
-		if sum += c.total(); c.total() > furthest.total() {
-			furthest = c
-		}
 		p.Hindered = p.GetHindered() && c.isHindered()
 		p.Stalled = p.GetStalled() || c.unfrozen-c.active.at >= stallAfter
+		c = c.reported(b.contested)
+		if sum += c.total(); c.total() > furthest.total() && !c.sample.ExecutingSince.IsZero() {
+			furthest = c
+		}
 	}
 	millis := func(d time.Duration) uint64 { return uint64(d.Milliseconds()) }
 	p.CheckpointMs, p.KeptMs, p.RunningMs = millis(furthest.sample.Checkpoint), millis(furthest.kept), millis(furthest.running)

@@ -140,7 +140,7 @@ func TestProgressIsExactOnlyWhileContested(t *testing.T) {
 	f.expect(t, &gridv1.RunProgress{RunningMs: 32 * minuteMs, CpuUsPerSecond: 250_000})
 	f.SetContested(nil)
 	f.pass(5, 0)
-	f.expect(t, &gridv1.RunProgress{RunningMs: 37 * minuteMs})
+	f.expect(t, &gridv1.RunProgress{RunningMs: 46 * minuteMs})
 }
 
 func TestRunIsHinderedOnlyByTimeLostToItsPC(t *testing.T) {
@@ -213,5 +213,30 @@ func TestStartIsAnnouncedIfTheBundleMayRunElsewhere(t *testing.T) {
 			}
 			f.expect(t, c.want)
 		})
+	}
+}
+
+func TestEarlierContestDoesNotRevealLaterFreezes(t *testing.T) {
+	f := newTimedFixture()
+	f.pass(1, time.Minute)
+	f.setFrozen(true)
+	f.SetContested([]uint64{0})
+	f.pass(7, 0)
+	f.SetContested(nil)
+	for i, frozen := range []bool{false, true, false} {
+		f.setFrozen(frozen)
+		f.pass(2, time.Minute)
+		f.expect(t, &gridv1.RunProgress{RunningMs: uint64(5+i) * minuteMs, Hindered: true})
+	}
+}
+
+func TestEndedUnitIsNotExecutingWhileItsResultIsStored(t *testing.T) {
+	f := newTimedFixture()
+	f.pass(3, time.Minute)
+	f.sample.ExecutingSince = time.Time{}
+	f.pass(60, 0)
+	f.expect(t, &gridv1.RunProgress{OtherUnitsMs: 3 * minuteMs})
+	if f.sample.ExecutingSince = f.now; !f.run.Observe(f.sample, f.now) {
+		t.Error("the start of the bundle's next unit is not announced")
 	}
 }

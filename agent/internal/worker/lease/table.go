@@ -57,7 +57,7 @@ type Bundle struct {
 	leasedAt      time.Time
 	grantedAsCopy bool
 	isBackstop    atomic.Bool
-	hasExecuted   bool
+	executingAt   time.Time     // when one of its units was last seen executing
 	contested     bool          // see SetContested
 	finishedTime  time.Duration // the run time of its successful units
 }
