@@ -23,4 +23,4 @@ func RestartMessagesIn(stderr []byte) (messages []string) {
 const ReplacedRun = "a copy on another PC finished first, and replaced a run that had come further"
 
 // CopyLine formats a one-line message about a copy for its standard error. It comes before any RestartLine.
-func CopyLine(message string) string { return "[idlegrid: " + message + "]\n" }
+func CopyLine(message string) string { return "[idlegrid copy: " + message + "]\n" }

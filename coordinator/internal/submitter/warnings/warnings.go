@@ -67,7 +67,7 @@ func (j Job) Of(n results.Notices) (all []Warning) {
 	}
 	if r := n.Replaced; r.Units > 0 {
 		all = append(all, warningf("replaced", "%s: %s, so results that depend on random numbers may lack a long run", j.subject(r), r.Message).
-			withHint("seed your generator with GRID_SEED, or state a timeout, which turns these copies off"))
+			withHint("seed your generator with GRID_SEED, or state a timeout, which turns these copies off"+j.reuseCaveat("with a timeout")))
 	}
 	if o := n.Omissions; o.Units > 0 {
 		all = append(all, j.omission(o))
@@ -131,19 +131,27 @@ func (j Job) missingPrograms(missing []results.Notice, subject func(results.Noti
 }
 
 func (j Job) remedyForProgram() string {
-	remedy, rerun := "add the program's conda package to packages in job.yaml, or add your own program to inputs", "pass --fresh once"
+	remedy := "add the program's conda package to packages in job.yaml, or add your own program to inputs"
 	switch j.Caller {
 	case OneLine:
-		remedy, rerun = "supply the program with -p PACKAGE, or send your own with --input", "leave out --reuse"
+		remedy = "supply the program with -p PACKAGE, or send your own with --input"
 	case Python:
 		remedy = "add the program's conda package to packages=, or add your own program to inputs="
 	case JobFile:
 	}
-	remedy += " and call it by its relative path"
-	if j.Reuses { // A unit's key covers its packages and inputs, but not the programs of a PC.
-		remedy += " (if it gets installed on the PCs instead, " + rerun + ", or these results are reused)"
+	return remedy + " and call it by its relative path" + j.reuseCaveat("if it gets installed on the PCs instead")
+}
+
+// reuseCaveat is for a remedy that does not change the keys of units, as a timeout and the programs of a PC do not.
+func (j Job) reuseCaveat(condition string) string {
+	if !j.Reuses {
+		return ""
 	}
-	return remedy
+	rerun := "pass --fresh once"
+	if j.Caller == OneLine {
+		rerun = "leave out --reuse"
+	}
+	return " (" + condition + ", " + rerun + ", or these results are reused)"
 }
 
 func (j Job) missingRPackages(missing []results.Notice) (all []Warning) {

@@ -64,3 +64,10 @@ func TestOneHintCoversAllMissingPrograms(t *testing.T) {
 		t.Errorf("got:\n%s", text)
 	}
 }
+
+func TestReplacedRunGetsOneWarning(t *testing.T) {
+	all := Job{Reuses: true}.Of(results.NoticesOf(3, ledger.Accepted, []byte(jobs.CopyLine(jobs.ReplacedRun))))
+	if text := textOf(all); len(all) != 1 || !strings.Contains(text, "unit 3: a copy") || !strings.Contains(text, "--fresh") {
+		t.Errorf("got %q", text)
+	}
+}
