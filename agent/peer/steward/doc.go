@@ -34,7 +34,7 @@
 //     gets one such copy at a time, whose result warns the submitter. With a stated timeout, the retry covers those cases.
 //
 // A copy gives up its slot when another job needs it. If it is hindered itself and still behind, it ends and goes to another PC.
-// A bundle gets four such tries in half an hour, and each PC one.
+// A bundle gets about four such tries in half an hour, on different PCs.
 //
 // # Several runs of one bundle
 //
@@ -52,7 +52,7 @@
 // original it does not wait if the one behind has run for less than 10 s. A checkpoint holds only CPU time, so its run time is an estimate.
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs. It can stop the backstop only by giving up its lease and
-// taking a new one. Once four winners have given a bundle up, the steward stops no more of its runs for another's progress (duplicates.go).
+// taking a new one. Once four winners have given a bundle up, the steward stops only its ordinary copies (duplicates.go).
 //
 // # Which units an agent gets
 //

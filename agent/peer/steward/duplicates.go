@@ -33,18 +33,18 @@ func (r *round) judgeDuplicates(lastHeartbeat time.Time) {
 // judgeLease decides about the agent's run of a bundle.
 func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 	runs := r.rankLeases(bundle, lastHeartbeat)
-	trusted := r.leases.lostWinners[bundle] < maxLostWinners
-	if trusted && isContested(runs) {
+	if isContested(runs) {
 		r.answer.contested = append(r.answer.contested, bundle)
 	}
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
-	switch v := judgeRun(runs[own], runs[:own]); {
-	case v == keepRun, runs[own].copy && (v == yieldRun || runs[own].hindered): // The further run's progress has decided nothing.
+	c, isBackstop := runs[own], r.leases.grants[bundle][own].isBackstop
+	switch v := judgeRun(c, runs[:own]); {
+	case v == keepRun, c.copy && (v == yieldRun || c.hindered || !isBackstop): // Only the backstop must withstand a liar.
 		return v
-	case trusted:
+	case r.leases.lostWinners[bundle] < maxLostWinners:
 		r.leases.grants[bundle][0].hasWon = true
 		return v
-	case runs[own].copy:
+	case c.copy:
 		return yieldRun
 	}
 	return keepRun
@@ -73,7 +73,8 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 // listCopy tells the agent to give up a bundle when another job needs the slot.
 func (r *round) listCopy(bundle uint64, attempt uint32) {
 	r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: attempt})
-	if r.reasonToCopy(r.leases.grants[bundle][0]) == backstop {
+	g := r.leases.grantOf(bundle, r.ask.Agent)
+	if g.isBackstop = g.isBackstop || g.reported.copy && r.reasonToCopy(r.leases.grants[bundle][0]) == backstop; g.isBackstop {
 		r.answer.backstops = append(r.answer.backstops, bundle)
 	}
 }

@@ -87,6 +87,18 @@ func TestLiarStopsOnlyAFewBackstopsByTakingANewLease(t *testing.T) {
 	}
 }
 
+func TestCopyEndsWithItsReasonAfterManyLostWinners(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.heartbeat(1, progress{running: time.Hour, hindered: true})
+	b.l.leases.lostWinners[0] = maxLostWinners
+	b.copiesFor(2)
+	if a := b.l.exchange(executing(1, progress{running: time.Hour}, 0), b.led, b.now); len(a.contested) != 1 {
+		t.Errorf("the steward does not ask for exact progress: %+v", a)
+	}
+	b.expectVerdict(1, progress{running: time.Hour}, keepRun)
+	b.expectVerdict(2, progress{running: time.Minute, copy: true}, stopRun)
+}
+
 func TestStalledRunGetsOneCopy(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	b.lends(1, 1, nil, 0)

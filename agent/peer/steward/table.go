@@ -43,7 +43,9 @@ type grant struct {
 	idleSince time.Time
 	// unverified means that the agent has the lease only because it reported progress.
 	unverified bool
-	// hasWon means that another run was told to stop for this one, or to yield although it is not a copy.
+	// isBackstop means that this is a copy of a run which had no known problem.
+	isBackstop bool
+	// hasWon means that a backstop was stopped for this run, or a run that is not a copy was told to stop or yield.
 	hasWon bool
 	// transferBytes is the most that the lessee has had to transfer during the lease, and transferTime how long it has had any.
 	transferBytes uint64

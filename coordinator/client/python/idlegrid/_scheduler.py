@@ -44,8 +44,8 @@ LIMIT_HINT = ("the script continues when there is room. Each round of a loop tak
 ERROR_OUTPUT_LINES = 15
 # A caller who sets a longer timeout expects long calls, whatever the earlier ones took.
 LONG_TIMEOUT_SECONDS = 6 * 3600
-# An agent may end a unit's standard error with this remark, which gridctl turns into a warning.
-AGENT_REMARK = re.compile(r"\[idlegrid: .{1,5000}\]\n\Z")
+# An agent may end a unit's standard error with these remarks, which gridctl turns into warnings.
+AGENT_REMARK = re.compile(r"(?:\[idlegrid(?: copy)?: .{1,5000}\]\n){1,2}\Z")
 # After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
 MAX_FAILED_UNITS = 4
 # Above this number, backlogs without calls are deleted, together with their measurements.

@@ -149,7 +149,7 @@ func (j Job) reuseCaveat(condition string) string {
 	}
 	rerun := "pass --fresh once"
 	if j.Caller == OneLine {
-		rerun = "leave out --reuse"
+		rerun = "leave out --reuse from now on"
 	}
 	return " (" + condition + ", " + rerun + ", or these results are reused)"
 }
