@@ -20,21 +20,21 @@ func TestSpeedOf(t *testing.T) {
 func TestSpeedometer(t *testing.T) {
 	const computing = 10 * time.Second
 	for name, c := range map[string]struct {
-		slowdown func(round int) time.Duration
+		slowdown func(round int) int
 		want     time.Duration
 	}{
-		"as before":                   {func(int) time.Duration { return 1 }, 0},
-		"a laptop with busy cores":    {func(int) time.Duration { return 4 }, 0},
-		"a core that is slow to wake": {func(round int) time.Duration { return time.Duration(max(1, 20-round)) }, 0},
-		"most rounds are preempted":   {func(round int) time.Duration { return time.Duration(1 + 100*((round+1)%10)) }, 0},
-		"overheated":                  {func(int) time.Duration { return 10 }, 9 * time.Second},
+		"as before":                   {func(int) int { return 1 }, 0},
+		"a laptop with busy cores":    {func(int) int { return 4 }, 0},
+		"a core that is slow to wake": {func(round int) int { return max(1, 20-round) }, 0},
+		"most rounds are preempted":   {func(round int) int { return 1 + 100*((round+1)%10) }, 0},
+		"overheated":                  {func(int) int { return 10 }, 9 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := Speedometer{TimeRound: func() time.Duration { return typicalRound }}
 				speed, rounds, spent := s.Speed(), 0, time.Duration(0)
 				s.TimeRound = func() time.Duration {
-					round := typicalRound * c.slowdown(rounds)
+					round := typicalRound * time.Duration(c.slowdown(rounds))
 					rounds, spent = rounds+1, spent+round
 					return round
 				}
