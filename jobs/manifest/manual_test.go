@@ -21,7 +21,7 @@ var sectionOfKey = map[string]string{
 	"send_folder": "submit.md#the-rest-of-the-folder",
 	"checkpoint":  "programs.md#checkpoints", "restart_files": "programs.md#restart-files", "max_failures": "submit.md#held-jobs",
 	"reuse": "results.md#reuse", "verify": "results.md#verifying-results", "compare": "results.md#verifying-results",
-	"group": "submit.md#confidential-jobs",
+	"group": "submit.md#confidential-jobs", "copies": "submit.md#copies",
 }
 
 func TestManualHasTheKeys(t *testing.T) {

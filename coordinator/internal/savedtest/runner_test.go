@@ -85,7 +85,9 @@ func (r *runner) Prepare(_ context.Context, p *executor.Program) (err error) {
 
 // Run implements the worker's Runner. It drops the unit's channel and callbacks, which work only inside the bubble.
 func (r *runner) Run(_ context.Context, p *executor.Program, u *executor.Unit) (result executor.Result, err error) {
+	u.Started()
 	unit := *u
+	unit.Started = nil
 	unit.Now, unit.Save, unit.Lost, unit.Progress, unit.Used, unit.Frozen, unit.Output = nil, nil, nil, nil, nil, nil, nil
 	r.outsideBubble(func(ctx context.Context) {
 		r.runs = append(r.runs, unitRun{strings.Join(u.Args, " "), u.Resume != nil && len(u.Resume.Files) > 0})
