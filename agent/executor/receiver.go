@@ -111,6 +111,13 @@ func (r *receiver) appendNotice(format func(string) string, message string) {
 	r.takeStderr([]byte(line))
 }
 
+// appendCopyNotice marks the result of a copy that replaces a further run.
+func (r *receiver) appendCopyNotice(u *Unit) {
+	if u.ReplacesRun != nil && u.ReplacesRun() {
+		r.appendNotice(jobs.CopyLine, jobs.ReplacedRun)
+	}
+}
+
 // appendRestartNotices reports a resumption from restart files, and why they give no checkpoint.
 func (r *receiver) appendRestartNotices(prog *Program, u *Unit) {
 	if len(prog.RestartFiles) > 0 && u.Resume != nil {

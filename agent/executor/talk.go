@@ -149,9 +149,7 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	r.exitCode = done.GetExitCode()
 	failure := verdict(done, u.Succeeded)
 	if !failure.Failed() { // A failed unit is not expected to have its files.
-		if u.ReplacesRun != nil && u.ReplacesRun() {
-			r.appendNotice(jobs.CopyLine, jobs.ReplacedRun)
-		}
+		r.appendCopyNotice(u)
 		r.appendRestartNotices(p.program, u)
 		r.appendNotice(jobs.EffectsLine, done.GetEffects())
 		r.appendNotice(jobs.OmissionLine, done.GetOmission())

@@ -27,7 +27,7 @@ func TestChecksumFindsSilentDamage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
-				s := openDir(t, t.TempDir(), 0)
+				s := blobstest.OpenStore(t, t.TempDir(), 0)
 				own, err := s.PutNew(blobs.For(job), int64(len(content)), bytes.NewReader(content[1:]))
 				if err != nil {
 					t.Fatal(err)

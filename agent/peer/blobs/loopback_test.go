@@ -36,7 +36,7 @@ func newMachine(t testing.TB, grid *identitytest.Grid) *machine {
 	}
 	m := &machine{
 		Member: peer.Member{ID: id.ID(), Address: l.Addr().String(), Role: peer.Agent, Class: peer.AlwaysOn, Reachable: true},
-		store:  openDir(t, newFolder(t), 0),
+		store:  blobstest.OpenStore(t, newFolder(t), 0),
 	}
 	m.client = blobs.NewClient(m.store, dialer(t, grid, id), id.Key)
 	log := slog.New(slog.DiscardHandler)
@@ -114,7 +114,7 @@ func TestLoopbackRoles(t *testing.T) {
 func BenchmarkDirPut(b *testing.B) {
 	for name, parallel := range map[string]int{"one": 0, "many": 8} {
 		b.Run(name, func(b *testing.B) {
-			s := openDir(b, newFolder(b), 0)
+			s := blobstest.OpenStore(b, newFolder(b), 0)
 			b.SetBytes(64 << 10)
 			if parallel == 0 {
 				for b.Loop() {

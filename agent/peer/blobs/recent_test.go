@@ -29,7 +29,7 @@ func TestVerifyUnlessRecent(t *testing.T) {
 		"silent and recent":  {silently(overwrite), time.Hour, false},
 		"silent and old":     {silently(overwrite), -time.Hour, true},
 	} {
-		s := openDir(t, newFolder(t), 0)
+		s := blobstest.OpenStore(t, newFolder(t), 0)
 		b := blobstest.Put(t, s, blobstest.Job(1), []byte("input"))
 		if err := test.damage(pathOf(t, s, b.Digest)); err != nil {
 			t.Fatal(err)
@@ -44,13 +44,13 @@ func TestVerifyUnlessRecent(t *testing.T) {
 // Opening a store resets the time of an overwritten blob, so later starts must learn in another way that it is unverified.
 func TestOverwrittenBlobStaysUnverifiedAcrossRestarts(t *testing.T) {
 	folder, hourAgo := newFolder(t), time.Now().Add(-time.Hour)
-	s := openDir(t, folder, 0)
+	s := blobstest.OpenStore(t, folder, 0)
 	intact, overwritten := blobstest.Put(t, s, blobstest.Job(1), []byte("intact")), blobstest.Put(t, s, blobstest.Job(1), []byte("input"))
 	if err := os.WriteFile(pathOf(t, s, overwritten.Digest), []byte("other"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for restart := range 2 {
-		if s = openDir(t, folder, 0); s.IntactSince(overwritten.Digest, hourAgo) || !s.IntactSince(intact.Digest, hourAgo) {
+		if s = blobstest.OpenStore(t, folder, 0); s.IntactSince(overwritten.Digest, hourAgo) || !s.IntactSince(intact.Digest, hourAgo) {
 			t.Errorf("restart %d: the overwritten blob is trusted, or the intact one is not", restart+1)
 		}
 	}

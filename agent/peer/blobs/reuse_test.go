@@ -53,13 +53,13 @@ func TestReuseKeepsOnlyTheBlobsOfRelatedJobs(t *testing.T) {
 
 func TestKeepAllIsDurableAndSkipsMissingBlobs(t *testing.T) {
 	folder, next := newFolder(t), blobstest.Job(2)
-	s := openDir(t, folder, 0)
+	s := blobstest.OpenStore(t, folder, 0)
 	a, b := blobstest.Put(t, s, blobstest.Job(1), []byte("a")), blobstest.Put(t, s, blobstest.Job(1), []byte("b"))
 	missing := blobstest.BlobOf([]byte("missing"))
 	if err := blobs.KeepAll(s, blobs.For(next), []jobs.Blob{a, missing, a, b}); jobs.KindOf(err) != jobs.NotFound {
 		t.Errorf("error %v", err)
 	}
-	for _, s := range []*blobs.Dir{s, openDir(t, folder, 0)} {
+	for _, s := range []*blobs.Dir{s, blobstest.OpenStore(t, folder, 0)} {
 		if !s.Holds(next, a.Digest) || !s.Holds(next, b.Digest) || s.Has(missing.Digest) {
 			t.Errorf("the store has %v", s.List())
 		}

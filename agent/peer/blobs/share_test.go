@@ -22,7 +22,7 @@ func TestP11CheckpointShares(t *testing.T) {
 	const mib = 1 << 20
 	self, payer := jobs.AgentID{1}, jobs.KeyID{9}
 	open := func() *blobs.Dir {
-		s := openDir(t, newFolder(t), 16*mib)
+		s := blobstest.OpenStore(t, newFolder(t), 16*mib)
 		s.Shares = blobs.Shares{Self: self, Submitter: func(j jobs.JobID) (jobs.KeyID, bool) {
 			if j == blobstest.Job(3) {
 				return jobs.KeyID{8}, true
@@ -104,7 +104,7 @@ func TestP11CheckpointShares(t *testing.T) {
 // is used up.
 func TestP11SharesCountBytesOnce(t *testing.T) {
 	const mib = 1 << 20
-	s := openDir(t, newFolder(t), 16*mib)
+	s := blobstest.OpenStore(t, newFolder(t), 16*mib)
 	bring := func(name byte, job int) (jobs.Blob, error) {
 		data := bytes.Repeat([]byte{name}, 2*mib)
 		b, c := blobstest.BlobOf(data), blobs.Claim{Job: blobstest.Job(job), Author: jobs.AgentID{2}}
@@ -140,7 +140,7 @@ func TestP11SharesCountBytesOnce(t *testing.T) {
 
 // TestSharesAreCheckedQuickly: a holder of very many packs does not go through them for each that comes.
 func TestSharesAreCheckedQuickly(t *testing.T) {
-	s := openDir(t, newFolder(t), 1<<40)
+	s := blobstest.OpenStore(t, newFolder(t), 1<<40)
 	s.Crowd(100_000, jobs.AgentID{2})
 	b := blobstest.Put(t, s, job, []byte("program"))
 	began := time.Now()

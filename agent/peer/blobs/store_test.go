@@ -34,20 +34,6 @@ func newFolder(t testing.TB) string {
 	return filepath.Join(t.TempDir(), "state", "blobs")
 }
 
-func openDir(t testing.TB, path string, quota int64) *blobs.Dir {
-	t.Helper()
-	s, err := blobs.OpenDir(path, quota)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return s
-}
-
 func folderOf(t *testing.T, s *blobs.Dir) string {
 	return filepath.Dir(pathOf(t, s, blobstest.Put(t, s, blobstest.Job(1), nil).Digest))
 }
@@ -79,7 +65,7 @@ func reopen(t *testing.T, s *blobs.Dir) *blobs.Dir {
 	writeFile(t, filepath.Join(folder, durable.TempName()), "a probe of the disk, killed")
 	writeFile(t, filepath.Join(folder, jobs.DigestOf([]byte("orphan")).String()), "orphan")
 	writeFile(t, filepath.Join(folder, "refs", job.String()+"."+lost.String()), "")
-	return openDir(t, folder, 0)
+	return blobstest.OpenStore(t, folder, 0)
 }
 
 func writeFile(t *testing.T, name, data string) {
@@ -90,7 +76,7 @@ func writeFile(t *testing.T, name, data string) {
 }
 
 func TestDirCleansUp(t *testing.T) {
-	s := openDir(t, newFolder(t), 0)
+	s := blobstest.OpenStore(t, newFolder(t), 0)
 	folder := folderOf(t, s)
 	b := blobstest.Put(t, s, blobstest.Job(1), []byte("stays"))
 	for _, wrong := range []string{"", "short", "other", "too long"} {
@@ -137,7 +123,7 @@ func expectFiles(t *testing.T, folder string, want ...string) {
 
 // An operator deletes a file by hand: the next Verify notices, and the blob can come again.
 func TestDirLostFile(t *testing.T) {
-	s := openDir(t, newFolder(t), 0)
+	s := blobstest.OpenStore(t, newFolder(t), 0)
 	b := blobstest.Put(t, s, blobstest.Job(1), []byte("lost"))
 	if err := os.Remove(pathOf(t, s, b.Digest)); err != nil {
 		t.Fatal(err)
@@ -155,13 +141,13 @@ func TestDirLostFile(t *testing.T) {
 }
 
 func TestDirQuotaCountsWhatIsThere(t *testing.T) {
-	s := openDir(t, newFolder(t), 0)
+	s := blobstest.OpenStore(t, newFolder(t), 0)
 	folder := folderOf(t, s)
 	b := blobstest.Put(t, s, blobstest.Job(1), []byte("12345"))
 	if err := s.Keep(blobs.For(blobstest.Job(2)), b); err != nil {
 		t.Fatal(err)
 	}
-	s = openDir(t, folder, 8)
+	s = blobstest.OpenStore(t, folder, 8)
 	blobstest.Put(t, s, blobstest.Job(1), []byte("678"))
 	more := []byte("9")
 	if err := s.Put(blobs.For(blobstest.Job(1)), blobstest.BlobOf(more), nil); jobs.KindOf(err) != jobs.Exhausted {
@@ -170,7 +156,7 @@ func TestDirQuotaCountsWhatIsThere(t *testing.T) {
 }
 
 func TestDirPath(t *testing.T) {
-	s := openDir(t, newFolder(t), 0)
+	s := blobstest.OpenStore(t, newFolder(t), 0)
 	if name, err := s.Path(jobs.DigestOf(nil)); jobs.KindOf(err) != jobs.NotFound {
 		t.Errorf("Path of nothing returned %q, %v", name, err)
 	}
@@ -195,7 +181,7 @@ func TestOpenDirRefusesAFile(t *testing.T) {
 
 // TestDirUnreadable: whoever cannot read a blob does not vouch for it, keeps it, for that may pass, and takes its bytes anew.
 func TestDirUnreadable(t *testing.T) {
-	s := openDir(t, newFolder(t), 0)
+	s := blobstest.OpenStore(t, newFolder(t), 0)
 	job, claim := blobstest.Job(1), blobs.For(blobstest.Job(1))
 	b := blobstest.Put(t, s, job, []byte("on a bad sector"))
 	name := pathOf(t, s, b.Digest)
@@ -257,7 +243,7 @@ func TestFullDiskIsNotPointedAt(t *testing.T) {
 		t.Skip("its full disk has another error, which is handled alike")
 	}
 	folder := newFolder(t)
-	s := openDir(t, folder, 0)
+	s := blobstest.OpenStore(t, folder, 0)
 	s.Disk = durable.NewDisk(func() error { return syscall.ENOSPC })
 	content := "content"
 	b := jobs.Blob{Digest: jobs.DigestOf([]byte(content)), Size: int64(len(content))}

@@ -13,7 +13,7 @@ import (
 
 func TestFilesHaveOneTime(t *testing.T) {
 	folder := newFolder(t)
-	s := openDir(t, folder, 0)
+	s := blobstest.OpenStore(t, folder, 0)
 	b := blobstest.Put(t, s, blobstest.Job(1), []byte("input"))
 	name := pathOf(t, s, b.Digest)
 	expect := func(when string, err error) {
@@ -28,7 +28,7 @@ func TestFilesHaveOneTime(t *testing.T) {
 	expect("after Put", nil)
 	expect("after Scrub", s.Scrub(t.Context(), b.Digest))
 	err := os.Chtimes(name, time.Time{}, time.Now()) // as an earlier release left it
-	if openDir(t, folder, 0).VerifiedAfter(b.Digest, time.Now().Add(-time.Hour)) {
+	if blobstest.OpenStore(t, folder, 0).VerifiedAfter(b.Digest, time.Now().Add(-time.Hour)) {
 		t.Error("a file that was written to counts as verified")
 	}
 	expect("after an upgrade", err)
@@ -36,7 +36,7 @@ func TestFilesHaveOneTime(t *testing.T) {
 
 func TestTimeOfVerificationSurvivesARestart(t *testing.T) {
 	folder, lastWeek, yesterday := newFolder(t), time.Now().Add(-7*24*time.Hour), time.Now().Add(-24*time.Hour)
-	s := openDir(t, folder, 0)
+	s := blobstest.OpenStore(t, folder, 0)
 	input := blobstest.Put(t, s, blobstest.Job(1), []byte("input"))
 	part := blobstest.Put(t, s, blobstest.Job(1), []byte("also a part of a checkpoint"))
 	checkpoint := blobs.Claim{Job: blobstest.Job(2), Kind: blobs.Checkpoint, Author: jobs.AgentID{1}}
@@ -52,7 +52,7 @@ func TestTimeOfVerificationSurvivesARestart(t *testing.T) {
 	if err := s.Keep(blobs.For(blobstest.Job(3)), input); err != nil {
 		t.Fatal(err)
 	}
-	if s = openDir(t, folder, 0); s.VerifiedAfter(input.Digest, yesterday) {
+	if s = blobstest.OpenStore(t, folder, 0); s.VerifiedAfter(input.Digest, yesterday) {
 		t.Error("a new claim counts as a verification")
 	}
 	for _, b := range []jobs.Blob{input, part} {
@@ -60,7 +60,7 @@ func TestTimeOfVerificationSurvivesARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s = openDir(t, folder, 0); !s.VerifiedAfter(input.Digest, yesterday) {
+	if s = blobstest.OpenStore(t, folder, 0); !s.VerifiedAfter(input.Digest, yesterday) {
 		t.Error("the verification is forgotten")
 	}
 	entry, _ := s.Entry(part.Digest)

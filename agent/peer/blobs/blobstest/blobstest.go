@@ -13,7 +13,13 @@ import (
 // NewStore returns an empty store that is closed when the test ends. The quota is in bytes; 0 means none.
 func NewStore(t testing.TB, quota int64) *blobs.Dir {
 	t.Helper()
-	s, err := blobs.OpenDir(t.TempDir(), quota)
+	return OpenStore(t, t.TempDir(), quota)
+}
+
+// OpenStore is NewStore in a given folder, which may have blobs already.
+func OpenStore(t testing.TB, path string, quota int64) *blobs.Dir {
+	t.Helper()
+	s, err := blobs.OpenDir(path, quota)
 	if err != nil {
 		t.Fatal(err)
 	}
