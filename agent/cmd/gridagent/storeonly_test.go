@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/node"
+	"idlegrid/jobs/testenv"
 )
 
 // TestStoreOnlyScripts gives each script the state folders always-on and office, and the tokens office.token and submitter.token.
@@ -69,13 +70,8 @@ func TestFirstFreePort(t *testing.T) {
 	var ports []int
 	var networks []node.Network
 	for range 3 {
-		network, err := node.Listen("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer network.Listener.Close()
-		defer network.Packets.Close()
-		ports, networks = append(ports, network.Listener.Addr().(*net.TCPAddr).Port), append(networks, network)
+		tcp, udp := testenv.ReservePort(t)
+		ports, networks = append(ports, tcp.Addr().(*net.TCPAddr).Port), append(networks, node.Network{Listener: tcp, Packets: udp})
 	}
 	// The second port is free for TCP only, and the third for both protocols.
 	if err := errors.Join(networks[1].Listener.Close(), networks[2].Listener.Close(), networks[2].Packets.Close()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // TestTokens uses tokens in all the wrong ways. None leaves anything behind, or keeps a right token from working.
@@ -169,16 +170,11 @@ func TestPortTaken(t *testing.T) {
 	g := newGrid(t, always)
 	g.agents[0].stop()
 	g.coordinator.stop()
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+	tcp, freedUDP := testenv.ReservePort(t)
+	freedTCP, udp := testenv.ReservePort(t)
+	if err := errors.Join(freedUDP.Close(), freedTCP.Close()); err != nil {
 		t.Fatal(err)
 	}
-	defer tcp.Close()
-	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer udp.Close()
 	for _, address := range []net.Addr{tcp.Addr(), udp.LocalAddr()} {
 		for _, d := range []*daemon{g.coordinator, g.agents[0]} {
 			before := fingerprint(t, d.state)
