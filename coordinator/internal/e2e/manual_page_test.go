@@ -15,8 +15,9 @@ var (
 	exitCodeComment = regexp.MustCompile(`# exit code (\d{1,3})$`)
 	// jobIDOrDate matches the parts of gridctl's output that differ in each run.
 	jobIDOrDate = regexp.MustCompile(`\b(?:[0-9a-f]{12}|\d{4}-\d\d-\d\d)\b`)
-	// quotedNumber matches a number, also after regexp.QuoteMeta.
-	quotedNumber = regexp.MustCompile(`\d+(?:\\?\.\d+)?`)
+	// quotedNumber matches a number, also after regexp.QuoteMeta. It includes a unit of time or size, because gridctl chooses the
+	// unit by the value: 24 min become 2.5 hours on a busy machine.
+	quotedNumber = regexp.MustCompile(`\d+(?:\\?\.\d+)?(?: (?:s|min|hours|days|[KMGT]iB)\b)?`)
 )
 
 // manualPage holds the examples of one page. deploy/docs/develop.md explains how to write them.
@@ -134,8 +135,20 @@ func TestCheckManualOutput(t *testing.T) {
 			t.Errorf("page %q, output %q: got the error %v", c.page, c.output, err)
 		}
 	}
-	varying := manualCommand{line: "estimate  # the numbers vary", output: []string{"0.5 s on 3 cores"}}
-	if varying.checkOutput("12 s on 2.5 cores") != nil || varying.checkOutput("0.5 s on no cores") == nil {
-		t.Error("numbers that vary must match other numbers, and nothing else")
+}
+
+func TestCheckVaryingNumbers(t *testing.T) {
+	command := manualCommand{line: "estimate  # the numbers vary", output: []string{"24 min on 3 cores, 0.5 MiB for 5 samples"}}
+	for output, ok := range map[string]bool{
+		"12 min on 2.5 cores, 28.1 MiB for 4 samples": true,
+		"2.5 hours on 3 cores, 1 GiB for 5 samples":   true,
+		"90 s on 3 cores, 900 KiB for 5 samples":      true,
+		"24 min on no cores, 0.5 MiB for 5 samples":   false,
+		"24 weeks on 3 cores, 0.5 MiB for 5 samples":  false,
+		"24 min on 3 cores, 0.5 MiB for 5 units":      false,
+	} {
+		if err := command.checkOutput(output); (err == nil) != ok {
+			t.Errorf("output %q: got the error %v", output, err)
+		}
 	}
 }
