@@ -104,6 +104,9 @@ func TestBackstopCopiesOneBundleAtATime(t *testing.T) {
 	if further := b.copiesFor(3); !slices.Equal(a.backstops, held(0)) || further != 0 {
 		t.Fatalf("got %+v and %d further copies", a, further)
 	}
+	if b.heartbeat(2, progress{running: time.Hour, copy: true, stalled: true}); b.copiesFor(3) != 0 {
+		t.Fatal("a stalled backstop makes room for another")
+	}
 	if b.done(2, 0); b.copiesFor(3) != 1 {
 		t.Error("the next bundle gets no copy")
 	}

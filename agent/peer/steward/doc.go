@@ -52,7 +52,8 @@
 // original it does not wait if the one behind has run for less than 10 s. A checkpoint holds only CPU time, so its run time is an estimate.
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs. It can stop the backstop only by giving up its lease and
-// taking a new one. Once four winners have given a bundle up, the steward stops only its ordinary copies (duplicates.go).
+// taking a new one. Once four winners have given a bundle up, the steward stops only ordinary copies that began after the further
+// run's lease (duplicates.go).
 //
 // # Which units an agent gets
 //

@@ -37,12 +37,14 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 		r.answer.contested = append(r.answer.contested, bundle)
 	}
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
-	c, isBackstop := runs[own], r.leases.grants[bundle][own].isBackstop
+	c, grants := runs[own], r.leases.grants[bundle]
+	// A liar gains time only by stopping the backstop, or by returning with a new lease and stopping the copy that had replaced it.
+	mayRewardLiar := grants[own].isBackstop || grants[0].since.After(grants[own].since)
 	switch v := judgeRun(c, runs[:own]); {
-	case v == keepRun, c.copy && (v == yieldRun || c.hindered || !isBackstop): // Only the backstop must withstand a liar.
+	case v == keepRun, c.copy && (v == yieldRun || c.hindered || !mayRewardLiar):
 		return v
 	case r.leases.lostWinners[bundle] < maxLostWinners:
-		r.leases.grants[bundle][0].hasWon = true
+		grants[0].hasWon = true
 		return v
 	case c.copy:
 		return yieldRun

@@ -71,19 +71,29 @@ func TestLiarCannotAvoidOrStopACopy(t *testing.T) {
 	b.expectVerdict(2, progress{running: time.Minute, copy: true}, yieldRun)
 }
 
-func TestLiarStopsOnlyAFewBackstopsByTakingANewLease(t *testing.T) {
-	b := newTimedTable(t, 1, 1, 0)
-	b.m.Timeout, b.m.TimeoutIsDefault = time.Hour, true
+func TestLiarStopsOnlyAFewCopiesByTakingANewLease(t *testing.T) {
 	lie, young := progress{checkpoint: 100 * time.Hour, running: time.Second}, progress{running: time.Minute, copy: true}
-	for round := range maxLostWinners + 1 {
-		b.repeat(executing(1, lie, 0), 21*time.Minute)
-		if b.copiesFor(2) != 1 {
-			t.Fatalf("round %d has no backstop", round)
-		}
-		b.lends(1, 0, nil)
-		b.repeat(executing(2, young, 0), 2*DefaultTTL)
-		b.expectVerdict(1, lie, keepRun)
-		b.expectVerdict(2, young, map[bool]verdict{true: stopRun, false: yieldRun}[round < maxLostWinners])
+	for name, c := range map[string]struct {
+		held     time.Duration
+		hindered bool
+	}{
+		"backstop":                   {held: 21 * time.Minute},
+		"copy that the liar invites": {held: 15 * time.Minute, hindered: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newTimedTable(t, 1, 1, 0)
+			b.m.Timeout, b.m.TimeoutIsDefault = time.Hour, true
+			for round := range maxLostWinners + 1 {
+				b.repeat(executing(1, lie, 0), c.held)
+				if b.heartbeat(1, progress{running: time.Second, hindered: c.hindered}); b.copiesFor(2) != 1 {
+					t.Fatalf("round %d has no copy", round)
+				}
+				b.lends(1, 0, nil)
+				b.repeat(executing(2, young, 0), 2*DefaultTTL)
+				b.expectVerdict(1, lie, keepRun)
+				b.expectVerdict(2, young, map[bool]verdict{true: stopRun, false: yieldRun}[round < maxLostWinners])
+			}
+		})
 	}
 }
 

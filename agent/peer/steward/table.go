@@ -45,7 +45,7 @@ type grant struct {
 	unverified bool
 	// isBackstop means that this is a copy of a run which had no known problem.
 	isBackstop bool
-	// hasWon means that a backstop was stopped for this run, or a run that is not a copy was told to stop or yield.
+	// hasWon means that a backstop or an older copy was stopped for this run, or a run that is not a copy was told to stop or yield.
 	hasWon bool
 	// transferBytes is the most that the lessee has had to transfer during the lease, and transferTime how long it has had any.
 	transferBytes uint64
