@@ -38,7 +38,7 @@ func (l *lender) adopt(agent jobs.AgentID, runs []Run, led *ledger.Ledger, now t
 			g.since = last.resumedSince(now)
 		}
 		if !l.isOverdue(bundle, g.since, now) {
-			l.leases.add(bundle, g)
+			l.leases.add(bundle, g, now)
 		}
 	}
 }

@@ -179,7 +179,7 @@ func (r *round) lease(bundle uint64, maxUnits int) {
 	if last.agent == g.agent && failures[g.agent] == 0 {
 		g.since = last.resumedSince(r.now)
 	}
-	r.leases.add(bundle, g)
+	r.leases.add(bundle, g, r.now)
 	r.announce(bundle, g.attempt, r.needsTrial(bundle, g.attempt, failures), maxUnits)
 }
 

@@ -104,11 +104,28 @@ func TestBackstopCopiesOneBundleAtATime(t *testing.T) {
 	if further := b.copiesFor(3); !slices.Equal(a.backstops, held(0)) || further != 0 {
 		t.Fatalf("got %+v and %d further copies", a, further)
 	}
-	if b.heartbeat(2, progress{running: time.Hour, copy: true, stalled: true}); b.copiesFor(3) != 0 {
-		t.Fatal("a stalled backstop makes room for another")
-	}
 	if b.done(2, 0); b.copiesFor(3) != 1 {
 		t.Error("the next bundle gets no copy")
+	}
+}
+
+func TestBackstopThatDoesNotWorkIsReplacedByOne(t *testing.T) {
+	for name, bad := range map[string]progress{
+		"stalled":     {running: time.Hour, copy: true, stalled: true},
+		"not started": {copy: true},
+	} {
+		b := newTimedTable(t, 3, 1, time.Hour)
+		b.m.TimeoutIsDefault = true
+		originals := executing(1, progress{running: 9 * time.Hour}, 0, 1, 2)
+		b.send(originals)
+		first := b.copiesFor(2)
+		for range 2 * MaxIdle / DefaultPeriod {
+			b.after(DefaultPeriod).send(originals)
+			b.heartbeat(2, bad)
+		}
+		if second, third := b.copiesFor(3), b.copiesFor(4); first != 1 || second != 1 || third != 0 {
+			t.Errorf("%s: three PCs get %d, %d and %d copies, expected 1, 1 and 0", name, first, second, third)
+		}
 	}
 }
 

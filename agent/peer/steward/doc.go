@@ -31,7 +31,7 @@
 //   - The run has stalled: it has used under 1 % of a core for ten minutes. The program may be the cause, so a bundle gets only one such
 //     copy, and a shard only as many at a time as it has successes, or one.
 //   - The lease has lasted a third of the default timeout. This backstop covers an agent that lies, and a run that spins on one PC. A shard
-//     gets one such copy at a time, whose result warns the submitter. With a stated timeout, the retry covers those cases.
+//     gets one working copy of this kind at a time, whose result warns the submitter. With a stated timeout, the retry covers those cases.
 //
 // A copy gives up its slot when another job needs it. If it is hindered itself and still behind, it ends and goes to another PC.
 // A bundle gets about four such tries in half an hour, on different PCs.
@@ -53,7 +53,7 @@
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs. It can stop the backstop only by giving up its lease and
 // taking a new one. Once four winners have given a bundle up, the steward stops only ordinary copies that began after the further
-// run's lease (duplicates.go).
+// run's lease. The older ones continue as backstops (duplicates.go).
 //
 // # Which units an agent gets
 //

@@ -39,7 +39,7 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
 	c, grants := runs[own], r.leases.grants[bundle]
 	// A liar gains time only by stopping the backstop, or by returning with a new lease and stopping the copy that had replaced it.
-	mayRewardLiar := grants[own].isBackstop || grants[0].since.After(grants[own].since)
+	mayRewardLiar := grants[own].isBackstop || grants[0].addedAt.After(grants[own].addedAt)
 	switch v := judgeRun(c, runs[:own]); {
 	case v == keepRun, c.copy && (v == yieldRun || c.hindered || !mayRewardLiar):
 		return v
@@ -47,6 +47,7 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 		grants[0].hasWon = true
 		return v
 	case c.copy:
+		grants[own].isBackstop = true
 		return yieldRun
 	}
 	return keepRun

@@ -76,9 +76,11 @@ func TestLiarStopsOnlyAFewCopiesByTakingANewLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		held     time.Duration
 		hindered bool
+		away     time.Duration // If that is less than the TTL, the lease keeps its age.
 	}{
-		"backstop":                   {held: 21 * time.Minute},
-		"copy that the liar invites": {held: 15 * time.Minute, hindered: true},
+		"backstop":                       {held: 21 * time.Minute, away: 2 * DefaultTTL},
+		"copy that the liar invites":     {held: 15 * time.Minute, hindered: true, away: 2 * DefaultTTL},
+		"the same after a short absence": {held: 2 * time.Minute, hindered: true, away: DefaultTTL / 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newTimedTable(t, 1, 1, 0)
@@ -89,9 +91,12 @@ func TestLiarStopsOnlyAFewCopiesByTakingANewLease(t *testing.T) {
 					t.Fatalf("round %d has no copy", round)
 				}
 				b.lends(1, 0, nil)
-				b.repeat(executing(2, young, 0), 2*DefaultTTL)
+				b.repeat(executing(2, young, 0), c.away)
 				b.expectVerdict(1, lie, keepRun)
 				b.expectVerdict(2, young, map[bool]verdict{true: stopRun, false: yieldRun}[round < maxLostWinners])
+			}
+			if a := b.l.exchange(executing(2, young, 0), b.led, b.now); len(a.backstops) != 1 {
+				t.Errorf("the remaining copy would win without a warning: %+v", a)
 			}
 		})
 	}

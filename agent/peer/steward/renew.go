@@ -39,7 +39,7 @@ func (r *round) acceptClaim(bundle uint64, attempt uint32) bool {
 		return true
 	}
 	if g, ok := r.restorableGrant(bundle, attempt); ok && len(r.session.leased) < MaxLease {
-		r.leases.add(bundle, g)
+		r.leases.add(bundle, g, r.now)
 		return true
 	}
 	return !r.leases.isLeased(bundle)

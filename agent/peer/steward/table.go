@@ -32,6 +32,8 @@ type grant struct {
 	agent   jobs.AgentID
 	since   time.Time
 	attempt uint32
+	// addedAt is when the lease began or was last restored. Unlike since, it never includes the time of an earlier lease.
+	addedAt time.Time
 	// failures is the number of failed runs that the bundle had when the lease began. It is 0 for an adopted lease.
 	failures int
 	// reported is the run's progress as of reportedAt.
@@ -43,7 +45,7 @@ type grant struct {
 	idleSince time.Time
 	// unverified means that the agent has the lease only because it reported progress.
 	unverified bool
-	// isBackstop means that this is a copy of a run which had no known problem.
+	// isBackstop means that this is a copy which may race a further run without a known problem, so its result warns the submitter.
 	isBackstop bool
 	// hasWon means that a backstop or an older copy was stopped for this run, or a run that is not a copy was told to stop or yield.
 	hasWon bool
@@ -116,7 +118,8 @@ func (t *leaseTable) grantOf(bundle uint64, agent jobs.AgentID) *grant {
 }
 
 // add leases a bundle. The agent must have a session.
-func (t *leaseTable) add(bundle uint64, g grant) {
+func (t *leaseTable) add(bundle uint64, g grant, now time.Time) {
+	g.addedAt = now
 	delete(t.backlog, bundle)
 	t.grants[bundle] = append(t.grants[bundle], g)
 	t.sessions[g.agent].leased[bundle] = true
