@@ -67,7 +67,7 @@ func (j Job) Of(n results.Notices) (all []Warning) {
 	}
 	if r := n.Replaced; r.Units > 0 {
 		all = append(all, warningf("replaced", "%s: %s, so results that depend on random numbers may lack a long run", j.subject(r), r.Message).
-			withHint("seed your generator with GRID_SEED, or state a timeout, which turns these copies off"+j.reuseCaveat("with a timeout")))
+			withHint("seed your generator with GRID_SEED, or state a timeout, which prevents most such copies"+j.reuseCaveat("with a timeout")))
 	}
 	if o := n.Omissions; o.Units > 0 {
 		all = append(all, j.omission(o))
