@@ -129,6 +129,20 @@ func TestBackstopThatDoesNotWorkIsReplacedByOne(t *testing.T) {
 	}
 }
 
+func TestReplacementOfABackstopThatStalledInTheLeadIsABackstop(t *testing.T) {
+	b := newTimedTable(t, 2, 1, time.Hour)
+	b.m.TimeoutIsDefault = true
+	b.send(executing(1, progress{running: 9 * time.Hour}, 0, 1))
+	b.copiesFor(2)
+	b.heartbeat(2, progress{running: 10 * time.Hour, copy: true, stalled: true})
+	if a := b.l.exchange(Ask{Agent: agent(3), Slots: 8, CopySlots: 8}, b.led, b.now); !slices.Equal(a.backstops, held(0)) {
+		t.Errorf("got %+v, expected one backstop", a)
+	}
+	if further := b.copiesFor(4); further != 0 {
+		t.Errorf("got %d further copies", further)
+	}
+}
+
 func TestEachSuccessAllowsOneCopyOfAStalledRun(t *testing.T) {
 	for successes, want := range []int{1, 1, 2, 3} {
 		b := newTimedTable(t, 8, 1, time.Second)

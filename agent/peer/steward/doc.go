@@ -53,7 +53,7 @@
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs. It can stop the backstop only by giving up its lease and
 // taking a new one. Once four winners have given a bundle up, the steward stops only ordinary copies that began after the further
-// run's lease. The older ones continue as backstops (duplicates.go).
+// run's lease. All other runs continue as backstops (duplicates.go).
 //
 // # Which units an agent gets
 //

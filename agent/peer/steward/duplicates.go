@@ -21,8 +21,10 @@ func (r *round) judgeDuplicates(lastHeartbeat time.Time) {
 	for _, bundle := range shared {
 		switch r.judgeLease(bundle, lastHeartbeat) {
 		case keepRun:
+			r.listBackstop(bundle)
 		case yieldRun:
 			r.listCopy(bundle, r.leases.grantOf(bundle, r.ask.Agent).attempt)
+			r.listBackstop(bundle)
 		case stopRun:
 			r.leases.release(bundle, r.ask.Agent, false, r.now)
 			r.answer.drop = append(r.answer.drop, Run{First: bundle, Count: 1})
@@ -46,8 +48,9 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 	case r.leases.lostWinners[bundle] < maxLostWinners:
 		grants[0].hasWon = true
 		return v
-	case c.copy:
-		grants[own].isBackstop = true
+	}
+	grants[own].isBackstop = true
+	if c.copy {
 		return yieldRun
 	}
 	return keepRun
@@ -76,8 +79,20 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 // listCopy tells the agent to give up a bundle when another job needs the slot.
 func (r *round) listCopy(bundle uint64, attempt uint32) {
 	r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: attempt})
-	g := r.leases.grantOf(bundle, r.ask.Agent)
-	if g.isBackstop = g.isBackstop || g.reported.copy && r.reasonToCopy(r.leases.grants[bundle][0]) == backstop; g.isBackstop {
+}
+
+// listBackstop tells the agent to mark its result if its run is a backstop, and is behind a run that has no known problem.
+func (r *round) listBackstop(bundle uint64) {
+	grants := r.leases.grants[bundle]
+	own := slices.IndexFunc(grants, func(g grant) bool { return g.agent == r.ask.Agent })
+	isBehind := func(reason copyReason) bool {
+		return slices.ContainsFunc(grants[:own], func(further grant) bool { return r.reasonToCopy(further) == reason })
+	}
+	g := &grants[own]
+	if g.reported.copy && isBehind(backstop) {
+		g.isBackstop = true
+	}
+	if g.isBackstop && (isBehind(backstop) || isBehind(noReason)) {
 		r.answer.backstops = append(r.answer.backstops, bundle)
 	}
 }

@@ -102,6 +102,21 @@ func TestLiarStopsOnlyAFewCopiesByTakingANewLease(t *testing.T) {
 	}
 }
 
+func TestRunThatTheLimitKeepsWarnsTheSubmitter(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.lends(2, 1, nil, 0)
+	b.l.leases.lostWinners[0] = maxLostWinners
+	b.expectVerdict(1, progress{running: time.Hour}, keepRun)
+	b.expectVerdict(2, progress{running: time.Minute}, keepRun)
+	// At this second heartbeat the further run is silent, which must not remove the mark.
+	if a := b.after(time.Second).l.exchange(executing(2, progress{running: time.Minute}, 0), b.led, b.now); len(a.backstops) != 1 {
+		t.Errorf("the run that is behind would win without a warning: %+v", a)
+	}
+	if a := b.l.exchange(executing(1, progress{running: time.Hour}, 0), b.led, b.now); len(a.backstops) != 0 {
+		t.Errorf("the further run would warn: %+v", a)
+	}
+}
+
 func TestCopyEndsWithItsReasonAfterManyLostWinners(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	b.heartbeat(1, progress{running: time.Hour, hindered: true})

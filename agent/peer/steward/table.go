@@ -45,7 +45,7 @@ type grant struct {
 	idleSince time.Time
 	// unverified means that the agent has the lease only because it reported progress.
 	unverified bool
-	// isBackstop means that this is a copy which may race a further run without a known problem, so its result warns the submitter.
+	// isBackstop means that this run may race a further run without a known problem, so its result warns the submitter.
 	isBackstop bool
 	// hasWon means that a backstop or an older copy was stopped for this run, or a run that is not a copy was told to stop or yield.
 	hasWon bool

@@ -1655,7 +1655,7 @@ type ExchangeReply struct {
 	Outgrown []*OutgrownBundle `protobuf:"bytes,12,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
 	// The caller's bundles between whose runs the steward must choose. It needs their exact progress for that.
 	Contested []uint64 `protobuf:"varint,13,rep,packed,name=contested,proto3" json:"contested,omitempty"`
-	// The bundles in copies whose further run has no known problem. The caller marks their results, so that the submitter is warned.
+	// The caller's bundles that race a further run without a known problem. It marks their results, to warn the submitter.
 	Backstops     []uint64 `protobuf:"varint,14,rep,packed,name=backstops,proto3" json:"backstops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -90,7 +90,7 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 	})
 }
 
-// SetCopies records which bundles are copies, and which of those are backstops. It must follow each call of Accept. A unit that resumes
+// SetCopies records which bundles are copies, and which are backstops. It must follow each call of Accept. A unit that resumes
 // after being parked never counts as a copy.
 func (t *Table) SetCopies(copies []*gridv1.Run, backstops []uint64) {
 	listed := map[uint64]bool{}
@@ -100,7 +100,7 @@ func (t *Table) SetCopies(copies []*gridv1.Run, backstops []uint64) {
 	backstops = backstops[:min(len(backstops), steward.MaxLease)]
 	for number, b := range t.bundles {
 		b.isCopy = listed[number] && b.state == active
-		b.isBackstop.Store(listed[number] && slices.Contains(backstops, number))
+		b.isBackstop.Store(slices.Contains(backstops, number))
 		if b.isNew {
 			b.isNew, b.grantedAsCopy = false, b.isCopy
 		}

@@ -182,10 +182,10 @@ func TestSkipClosed(t *testing.T) {
 func TestSetCopies(t *testing.T) {
 	f := newFixture(2, 1)
 	b := f.grant(0, 2)
-	if f.SetCopies([]*gridv1.Run{{Count: 1}, {First: 7, Count: 1}}, []uint64{0, 1}); !f.NextIsCopy() || !b[0].IsBackstop() || b[1].IsCopy() || b[1].IsBackstop() {
+	if f.SetCopies([]*gridv1.Run{{Count: 1}, {First: 7, Count: 1}}, []uint64{1}); !f.NextIsCopy() || b[0].IsBackstop() || b[1].IsCopy() || !b[1].IsBackstop() {
 		t.Error("the wrong bundles are copies")
 	}
-	if f.SetCopies(nil, nil); b[0].IsCopy() || b[0].IsBackstop() {
+	if f.SetCopies(nil, nil); b[0].IsCopy() || b[1].IsBackstop() {
 		t.Error("a bundle stays a copy after the earlier lease has ended")
 	}
 }

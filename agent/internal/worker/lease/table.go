@@ -74,7 +74,7 @@ func (b *Bundle) Failures() int { return b.failures }
 // IsCopy reports whether the bundle must yield to other jobs, because another agent's run is further.
 func (b *Bundle) IsCopy() bool { return b.isCopy }
 
-// IsBackstop reports whether the bundle is a copy of a further run that has no known problem. The slot's goroutine may call it too.
+// IsBackstop reports whether the bundle races a further run that has no known problem. The slot's goroutine may call it too.
 func (b *Bundle) IsBackstop() bool { return b.isBackstop.Load() }
 
 // MayRunElsewhere reports whether the bundle is a copy, or its lease is so old that it could soon get one. The steward must then learn of
