@@ -104,6 +104,11 @@ func TestBackstopCopiesOneBundleAtATime(t *testing.T) {
 	if further := b.copiesFor(3); !slices.Equal(a.backstops, held(0)) || further != 0 {
 		t.Fatalf("got %+v and %d further copies", a, further)
 	}
+	b.send(executing(1, progress{running: 9 * time.Hour, hindered: true}, 0, 1, 2))
+	if a := b.l.exchange(executing(2, progress{running: time.Minute, copy: true}, 0), b.led, b.now); !slices.Equal(a.backstops, held(0)) {
+		t.Fatalf("a hindered original removes the backstop's warning: %+v", a)
+	}
+	b.send(executing(1, long, 0, 1, 2))
 	if b.done(2, 0); b.copiesFor(3) != 1 {
 		t.Error("the next bundle gets no copy")
 	}

@@ -81,18 +81,16 @@ func (r *round) listCopy(bundle uint64, attempt uint32) {
 	r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: attempt})
 }
 
-// listBackstop tells the agent to mark its result if its run is a backstop, and is behind a run that has no known problem.
+// listBackstop tells the agent to mark its result if its run is a backstop, and is behind another run.
 func (r *round) listBackstop(bundle uint64) {
 	grants := r.leases.grants[bundle]
 	own := slices.IndexFunc(grants, func(g grant) bool { return g.agent == r.ask.Agent })
-	isBehind := func(reason copyReason) bool {
-		return slices.ContainsFunc(grants[:own], func(further grant) bool { return r.reasonToCopy(further) == reason })
-	}
+	needsBackstop := func(further grant) bool { return r.reasonToCopy(further) == backstop }
 	g := &grants[own]
-	if g.reported.copy && isBehind(backstop) {
+	if g.reported.copy && slices.ContainsFunc(grants[:own], needsBackstop) {
 		g.isBackstop = true
 	}
-	if g.isBackstop && (isBehind(backstop) || isBehind(noReason)) {
+	if g.isBackstop && own > 0 {
 		r.answer.backstops = append(r.answer.backstops, bundle)
 	}
 }
