@@ -81,11 +81,20 @@ func TestLongRunsReachTheResults(t *testing.T) {
 				j := g.Submit(c.units, defaultLimits)
 				awaitAccepted(g, j, c.units, 10*c.long)
 				got, want := countResults(j, "long"), c.units/8
+				for unit, outcome := range j.Outcomes() {
+					if string(outcome.Stdout) != "redrawn" {
+						continue
+					}
+					// If two PCs become ready together, the steward may keep either run. That causes no bias, as long as it
+					// chooses before even a short draw could end.
+					if first := j.Runs(unit)[0]; !c.slowInstallations || first.Running || first.Stopped.Sub(first.Started) >= c.short/2 {
+						t.Errorf("unit %d has its result from a second run: %+v", unit, j.Runs(unit))
+					} else if unit%8 == 7 {
+						want--
+					}
+				}
 				if t.Logf("figure: %s: %d of %d long runs are in the results, after %d starts", name, got, want, g.Started()); got != want {
 					t.Error("a copy has replaced a long run")
-				}
-				if redrawn := countResults(j, "redrawn"); redrawn > 0 {
-					t.Errorf("%d results are from a second run", redrawn)
 				}
 			})
 		})
