@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,6 +40,17 @@ func countResults(j *gridtest.Job, text string) (count uint64) {
 		}
 	}
 	return count
+}
+
+// hasRaced reports whether the first run's length could decide between a unit's runs. It could not if the steward stopped that run before
+// even a short draw could end, as when two PCs become ready together, or if it ended before any other finished run began.
+func hasRaced(runs []gridtest.UnitRun, short time.Duration) bool {
+	first := runs[0]
+	if first.Running {
+		return true
+	}
+	overlaps := func(r gridtest.UnitRun) bool { return !r.Ended.IsZero() && r.Started.Before(first.Stopped) }
+	return first.Stopped.Sub(first.Started) >= short/2 && (first.Ended.IsZero() || slices.ContainsFunc(runs[1:], overlaps))
 }
 
 // addUnequalPCs adds healthy PCs, of which the fastest is three times as fast as the slowest.
@@ -85,11 +97,10 @@ func TestLongRunsReachTheResults(t *testing.T) {
 					if string(outcome.Stdout) != "redrawn" {
 						continue
 					}
-					// If two PCs become ready together, the steward may keep either run. That causes no bias, as long as it
-					// chooses before even a short draw could end.
-					if first := j.Runs(unit)[0]; !c.slowInstallations || first.Running || first.Stopped.Sub(first.Started) >= c.short/2 {
-						t.Errorf("unit %d has its result from a second run: %+v", unit, j.Runs(unit))
-					} else if unit%8 == 7 {
+					runs := j.Runs(unit)
+					if !c.slowInstallations || hasRaced(runs, c.short) {
+						t.Errorf("unit %d has its result from a second run: %+v", unit, runs)
+					} else if unit%8 == 7 && runs[0].Ended.IsZero() {
 						want--
 					}
 				}
