@@ -1,7 +1,10 @@
 // Package notice defines the messages for a job's submitter. Code decides by a notice's kind, and never by its text.
 package notice
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Kind classifies a notice. Its values are the levels in the protocol of gridctl serve.
 type Kind string
@@ -9,7 +12,8 @@ type Kind string
 // The kinds of notices.
 const (
 	Risk     Kind = "risk"     // a reason to stop, unless the user accepts it by its name
-	Warning  Kind = "warning"  // evidence that results may be wrong or incomplete
+	Warning  Kind = "warning"  // a problem that does not change a job's results, or a finding of a trial run
+	Note     Kind = "note"     // a difference from a direct run that is harmless, or that only may happen
 	Hint     Kind = "hint"     // a step that the user can take
 	Progress Kind = "progress" // the start of a slow step
 	Info     Kind = "info"     // a fact that the user needs
@@ -20,11 +24,11 @@ const (
 type Notice struct {
 	Kind Kind
 	Text string // without a prefix
-	Hint string // the remedy; optional
-	Name string // of a risk, such as the path of a file
+	Hint string // the remedies, one on each line; optional
+	Name string // of a risk or a Topic, such as the path of a private file
 }
 
-// Riskf returns a risk with a name.
+// Riskf returns the risk of sending private data. Risks to results come from a Topic.
 func Riskf(name, format string, args ...any) Notice {
 	return Notice{Kind: Risk, Name: name, Text: fmt.Sprintf(format, args...)}
 }
@@ -54,10 +58,13 @@ func (n Notice) WithHint(hint string) Notice {
 	return n
 }
 
-// String formats the notice for the user. Its hint gets a line of its own.
+// String formats the notice for the user. Each hint gets a line of its own.
 func (n Notice) String() string {
 	text := n.Text
-	if n.Kind == Warning || n.Kind == Hint {
+	if n.Kind == Hint {
+		text = strings.ReplaceAll(text, "\n", "\nhint: ")
+	}
+	if n.Kind == Risk || n.Kind == Warning || n.Kind == Note || n.Kind == Hint {
 		text = string(n.Kind) + ": " + text
 	}
 	if n.Hint != "" {

@@ -1,8 +1,11 @@
 // Package risk implements the override --accept-risk. A risk is a notice of the kind notice.Risk. It stops a command, unless the user
 // has accepted its name.
 //
-// A user accepts a risk by its exact name, or by a glob. A glob without a slash matches the files of every folder. Its last element must
-// have two literal letters or digits in a row, or a literal extension, so that no glob accepts everything.
+// A user accepts a risk by its exact name, or by a glob. A glob without a slash matches the files of every folder. For private data, its
+// last element must have two literal letters or digits in a row, or a literal extension, so that no glob sends everything.
+//
+// The name of a risk to results starts with its topic, as in missing:.env; see notice.Topic. It never covers private data, and the
+// name of private data never covers it. Its subject may be any glob, or a folder.
 package risk
 
 import (
@@ -45,7 +48,7 @@ type Accepted struct {
 // Check refuses a name that is empty, or a glob that is too broad.
 func (a Accepted) Check() error {
 	for _, name := range a.Names {
-		if name = normalize(name); name == "." || isGlob(name) && !isNarrowGlob(name) {
+		if topic, name := split(name); topic == "" && (name == "." || isGlob(name) && !isNarrowGlob(name)) {
 			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "cannot accept the risk %.80q: expected a file, a variable, or a glob with a literal part of the file's name", name),
 				`use a name from the message about the risk, or a glob such as "private_schools_*.csv"`)
 		}
@@ -55,10 +58,22 @@ func (a Accepted) Check() error {
 
 // Covers reports whether the risk with a name is accepted.
 func (a Accepted) Covers(name string) bool {
+	topic, subject := split(name)
 	return slices.ContainsFunc(a.Names, func(accepted string) bool {
-		accepted = normalize(accepted)
-		return accepted == name || isGlob(accepted) && globCovers(accepted, name)
+		switch acceptedTopic, pattern := split(accepted); {
+		case acceptedTopic != topic:
+			return false
+		case topic == "":
+			return pattern == subject || isGlob(pattern) && isNarrowGlob(pattern) && globCovers(pattern, subject)
+		default:
+			return strings.HasPrefix(subject+"/", pattern+"/") || isGlob(pattern) && globCovers(pattern, subject)
+		}
 	})
+}
+
+// Open returns the risks among some notices that are not accepted.
+func (a Accepted) Open(notices []notice.Notice) []notice.Notice {
+	return slices.DeleteFunc(slices.Clone(notices), func(n notice.Notice) bool { return n.Kind != notice.Risk || a.Covers(n.Name) })
 }
 
 // Names returns the sorted names of some risks.
@@ -96,7 +111,11 @@ func (a Accepted) Arguments() string {
 	return flags.String()
 }
 
-func normalize(name string) string { return path.Clean(filepath.ToSlash(name)) }
+// split returns the topic of a name, which is empty for private data, and its normalized subject.
+func split(name string) (topic, subject string) {
+	topic, subject = notice.CutRisk(name)
+	return topic, path.Clean(filepath.ToSlash(subject))
+}
 
 func isGlob(name string) bool { return strings.ContainsAny(name, "*?[{") }
 
@@ -108,5 +127,5 @@ func globCovers(glob, name string) bool {
 	if !strings.Contains(glob, "/") {
 		name = path.Base(name)
 	}
-	return doublestar.MatchUnvalidated(glob, name) && isNarrowGlob(glob)
+	return doublestar.MatchUnvalidated(glob, name)
 }

@@ -1,0 +1,48 @@
+package risk
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/agent/program"
+	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
+)
+
+// Error stops a command because of risks to its results.
+type Error struct {
+	// Consequence is a clause such as "nothing was submitted".
+	Consequence string
+	// Risks are not accepted. Several may share a text, so that one line describes them all.
+	Risks []notice.Notice
+}
+
+func (e *Error) Error() string {
+	return e.Consequence + ", because " + Describe(e.Risks)
+}
+
+// WithOverride returns the error with its hints: the repairs, and last the given way to accept the risks.
+func (e *Error) WithOverride(override string) error {
+	hints := append(distinct(e.Risks, func(n notice.Notice) string { return n.Hint }), override)
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%w", e), "%s", strings.Join(hints, "\n"))
+}
+
+// Describe lists the causes of some risks to results, one on each line.
+func Describe(risks []notice.Notice) string {
+	lines := distinct(risks, func(n notice.Notice) string { return program.Clean(n.Text) })
+	if more := len(lines) - maxRemedyNames; more > 0 {
+		lines = append(lines[:maxRemedyNames], fmt.Sprintf("and %d more", more))
+	}
+	return "the results may be wrong:\n  " + strings.Join(lines, "\n  ")
+}
+
+// distinct returns one part of each notice, without the empty and repeated ones.
+func distinct(notices []notice.Notice, part func(notice.Notice) string) (texts []string) {
+	for _, n := range notices {
+		if text := part(n); text != "" && !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
