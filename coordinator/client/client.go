@@ -33,13 +33,12 @@ type Options struct {
 	Login string
 	// Dial opens connections to the coordinator and the agents; nil means TCP. The client adds TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them. They include gridctl's
-	// warnings about results that are accepted but may be incomplete, so do not discard them lightly.
+	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them.
 	Notify func(message string)
 	// Allow lists folders outside a job's folder, such as a network drive, into which the job's links may lead.
 	Allow []string
-	// AcceptRisks lists the files and variables that jobs may include although they look private, like gridctl's --accept-risk. Each is a
-	// name from the error of Submit, or a glob with a literal part of the file's name.
+	// AcceptRisks is like gridctl's --accept-risk. It lists the risks to results that are no error, such as missing:.env, and the files and
+	// variables that jobs may include although they look private. Each is a name from the hint of an error, or a glob.
 	AcceptRisks []string
 }
 
@@ -73,10 +72,11 @@ func (c *Client) Close() error { return c.grid.Close() }
 
 // Submit checks a job.yaml, solves its packages, uploads its files and submits it. Mistakes in the file are returned as
 // manifest.Problems. Submit refuses a file or value that looks private, unless the job.yaml names it singly or Options.AcceptRisks has it.
+// It also refuses a job whose results would probably be wrong, unless that risk is accepted.
 // It sends the folder's other files if the job has send_folder, or as far as this login's user has agreed to that in gridctl.
 func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{
-		Notify: c.notify, Allow: c.allow, Accepted: c.accepted, OnEntries: c.noteMissing, Folder: draft.FolderOptions{Answers: c.answers},
+		Notify: c.notify, Allow: c.allow, Accepted: c.accepted, Folder: draft.FolderOptions{Answers: c.answers},
 		CountPrograms: func(group string, programs []string) (map[string]tools.Count, error) {
 			return c.grid.CountPrograms(ctx, group, programs)
 		},
@@ -93,12 +93,6 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 		return nil, err
 	}
 	return &Job{client: c, job: submitted.Job}, nil
-}
-
-func (c *Client) noteMissing(d *draft.Draft) {
-	warning, note := d.DescribeUnsent()
-	c.notify(notice.Warningf("%s", warning))
-	c.notify(notice.Infof("%s", note))
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

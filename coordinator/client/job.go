@@ -2,17 +2,16 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/unsent"
-	"idlegrid/coordinator/internal/submitter/warnings"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/notice"
 )
 
 // Job is a submitted job together with its retries. It can be used until its Client is closed.
@@ -75,17 +74,15 @@ func (j *Job) Wait(ctx context.Context) (Progress, error) {
 
 // Download adds the finished units to a results folder, syncs it to disk and counts the units in it. It does not run the combine
 // step. If an accepted result cannot be fetched, the others are written and the error is of kind jobs.Unavailable.
+// If the results have a risk that is not accepted, they are written and the error is of kind jobs.Denied.
 func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) {
 	if err := j.job.Refresh(ctx); err != nil {
 		return p, err
 	}
-	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true}, j.hooks())
-	if err != nil {
+	hooks := j.hooks()
+	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true, AcceptRisks: j.client.accepted.Names}, hooks)
+	if err := j.conclude(report, hooks, err); err != nil {
 		return p, err
-	}
-	j.warnOfLacking(report.Lacking)
-	for _, w := range (warnings.Job{}).OfUnits(report.Notices, report.Rows) {
-		j.client.notify(w.Notice)
 	}
 	p.Partial = j.job.Partial()
 	for row := range report.Rows.All() {
@@ -95,15 +92,22 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 }
 
 func (j *Job) hooks() deliver.Hooks {
-	notify := j.client.notify
-	return deliver.Hooks{Notify: notify, Written: results.UserWritten(), OnMissing: func(m unsent.Missing) { notify(notice.Warningf("%s", m.Reason)) }}
+	adviser := draft.NewAdviser(draft.FileForm, j.client.notify)
+	adviser.Group = j.job.Manifest().Group.NameOrEmpty()
+	return deliver.Hooks{Notify: j.client.notify, Written: results.UserWritten(), Adviser: adviser}
 }
 
-// warnOfLacking names the files that only the scripts' text mentions. lacking may be nil.
-func (j *Job) warnOfLacking(lacking *unsent.Lacking) {
-	if lacking != nil {
-		j.client.notify(notice.Warningf("%s", draft.DescribeLacking(lacking)))
+// conclude reports the notes of a delivery, and returns its error with the hints of any risks.
+func (j *Job) conclude(report *deliver.Report, hooks deliver.Hooks, err error) error {
+	hooks.Adviser.WarnOfLacking(report.Lacking)
+	for _, n := range report.Notes {
+		j.client.notify(n)
 	}
+	if withheld, isRisk := errors.AsType[*risk.Error](err); isRisk {
+		withheld.Consequence = "do not use this job's output"
+		return withheld.WithOverride("to use the results anyway, " + j.client.accepted.Remedy(withheld.Risks))
+	}
+	return err
 }
 
 // Retry reruns the failed units with their original parameters and random seeds, and returns their number.

@@ -23,6 +23,7 @@ type Result struct {
 // Results calls visit for each finished unit, one call at a time and in no particular order. An error from visit stops it and
 // is returned. If an accepted result cannot be fetched, the others are visited and the error is of kind jobs.Unavailable.
 // For a partial job, the units that ran are visited and the error is of kind jobs.NotFound; see Progress.Partial.
+// If the results have a risk that is not accepted, all are visited and the error is of kind jobs.Denied.
 //
 // Once all results of an ended job were visited, the coordinator sends no mail about it, unless the job is partial. Reporting that
 // takes up to two seconds if the coordinator is unreachable. Stream does the same, and Download does so for a partial job too.
@@ -45,9 +46,8 @@ func (j *Job) visitAll(ctx context.Context, until collect.Until, visit func(Resu
 	hooks.OnUnit = func(unit uint64, p results.Parameters, r *results.Result) error {
 		return visit(Result{Unit: unit, Parameters: byName(p, unit), Failure: r.Failure, Outcome: r.Data()})
 	}
-	report, err := deliver.Visit(ctx, deliver.Grid{Job: j.job}, until, hooks)
-	j.warnOfLacking(report.Lacking)
-	return cmp.Or(err, report.Undelivered, j.job.PartialError())
+	report, err := deliver.Visit(ctx, deliver.Grid{Job: j.job}, until, j.client.accepted.Names, hooks)
+	return cmp.Or(j.conclude(report, hooks, err), report.Undelivered, j.job.PartialError())
 }
 
 func byName(p results.Parameters, unit uint64) map[string]string {

@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -56,6 +57,10 @@ type Spec struct {
 	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
 	Notes []string
+	// Notices has the risks of files that cannot be sent, and warnings that do not concern the results.
+	Notices []notice.Notice
+	// AcceptRisks has the names of the risks to results that job.yaml accepts. They stay on the submitter's computer.
+	AcceptRisks []string
 	// Info describes routine decisions, such as the header of a split file. They are not warnings.
 	Info []string
 
@@ -184,7 +189,7 @@ func Keys() []string {
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
 		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare", "group", "restart_files",
-		"send_folder",
+		"send_folder", "accept_risks",
 	}
 }
 
@@ -222,6 +227,7 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Copies = l.copies(f["copies"])
 	j.VerifyPercent, j.Tolerance = l.verify(f["verify"]), l.compare(f["compare"])
 	l.group(f["group"])
+	l.acceptRisks(f["accept_risks"])
 	l.platforms(f)
 	l.packages(f)
 	l.imports()

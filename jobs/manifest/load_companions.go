@@ -41,7 +41,7 @@ func (l *loader) addCompanion(name string) bool {
 		return false
 	}
 	if err := l.checkFile(name); err != nil {
-		l.note("the companion file %s %v, so it is not sent", name, err)
+		l.cannotSend("the companion file", name, err)
 		return false
 	}
 	l.spec.implicit[name] = true

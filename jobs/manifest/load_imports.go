@@ -92,7 +92,7 @@ func (l *loader) addImport(name string) {
 		return
 	}
 	if err := l.checkFile(name); err != nil {
-		l.note("the imported module %s %v, so it is not sent", name, err)
+		l.cannotSend("the imported module", name, err)
 		return
 	}
 	l.shared[name], l.spec.implicit[name], l.spec.Imports = "an import", true, append(l.spec.Imports, name)

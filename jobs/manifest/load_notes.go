@@ -5,12 +5,32 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/yamlfile"
 )
 
 // note tells the submitter of something that is allowed, but may not be intended.
 func (l *loader) note(format string, args ...any) {
 	l.spec.Notes = append(l.spec.Notes, fmt.Sprintf(format, args...))
+}
+
+// cannotSend adds the risk of a file that the job needs without naming it. kind is a phrase such as "the imported module".
+func (l *loader) cannotSend(kind, name string, err error) {
+	risk := notice.MissingFile.About(name).Newf("%s %s %v, so it is not sent", kind, name, err)
+	l.spec.Notices = append(l.spec.Notices, risk.WithHint(jobs.HintOf(err)))
+}
+
+// acceptRisks reads the key accept_risks. A job.yaml may come from another person, so it cannot allow private data to be sent.
+func (l *loader) acceptRisks(f yamlfile.Field) {
+	for _, item := range l.oneOrMany(f) {
+		name, ok := l.Text(item)
+		if topic, subject := notice.CutRisk(name); ok && (topic == "" || subject == "") {
+			l.Wrong(item, fmt.Sprintf("is %q, expected the name of a risk to results, such as missing:.env", yamlfile.Clip(name)),
+				"copy the name from gridctl's message; to send a file that looks private, name it singly in inputs")
+		}
+		l.spec.AcceptRisks = append(l.spec.AcceptRisks, name)
+	}
 }
 
 // noteAbout adds notes about a file or key.

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -148,7 +149,7 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 	e.wheels = l.wheelSources(e.request.Wheels)
 	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
 	if l.shared[name] != "" && e.request.HasCredentials() {
-		l.note("%s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name)
+		l.spec.Notices = append(l.spec.Notices, notice.Warningf("%s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -22,7 +23,8 @@ type Combiner func(context.Context, *results.Folder) (*Combined, error)
 type Combined struct {
 	*results.Result
 	Dir   string
-	Files []string // the paths of its files on disk
+	Files []string        // the paths of its files on disk
+	Notes []notice.Notice // about a failure
 }
 
 // CombineLocal returns the combine step of a job whose files are on this machine, or nil if it has none.

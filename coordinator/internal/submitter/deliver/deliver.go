@@ -8,14 +8,15 @@ import (
 	"os"
 	"path/filepath"
 
-	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/collect"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -55,10 +56,12 @@ type Hooks struct {
 	Backups *undo.Backups
 	// Written remembers which files gridctl has written. The zero value remembers none.
 	Written results.Written
-	// OnMissing receives each file that an observed unit lacked, one call at a time. Review is that of a job.yaml that was just read.
-	// Without it, the job's review comes from Written.
-	OnMissing func(unsent.Missing)
-	Review    *unsent.Review
+	// Adviser reports the files that trial runs lacked, and words the remedies. Without it, no missing file is found. Review is that of
+	// a job.yaml that was just read. Without it, the job's review comes from Written.
+	Adviser *draft.Adviser
+	Review  *unsent.Review
+	// Warnings words the units' other risks and notes.
+	Warnings warnings.Job
 }
 
 // Stage is a step of the sequence.
@@ -68,6 +71,7 @@ type Stage int
 const (
 	Planning Stage = iota
 	Filling
+	Withholding // The results have risks that the user has not accepted. A later stage may find one too.
 	Verifying
 	Replacing
 	Exporting
@@ -89,6 +93,7 @@ type Report struct {
 	Replaced bool
 
 	Notices      results.Notices
+	Notes        []notice.Notice   // about the units, without their risks
 	Lacking      *unsent.Lacking   // nil if the job's folder is not known
 	FailureTail  []byte            // the end of the standard error of the first failed unit
 	Verification *job.Verification // nil if none has ended
@@ -102,11 +107,11 @@ func (r *Report) Complete() bool {
 }
 
 // IsFinal reports whether running the same delivery again would give the same result. err is that of Run. Failed units, a verdict
-// and unsuitable output are final. An unreachable PC or a full disk is not.
+// and unsuitable output are final. An unreachable PC, a full disk or a risk that the user may accept is not.
 func (r *Report) IsFinal(err error) bool {
 	lacksResults := r.Undelivered != nil || r.FailuresWithoutOutput > 0
 	switch {
-	case r.Stage <= Filling, lacksResults && !(&gridclient.Status{State: r.State}).Ended():
+	case r.Stage <= Withholding, lacksResults && !(&gridclient.Status{State: r.State}).Ended():
 		return false
 	case r.Stage == Combining:
 		return r.Combined != nil || jobs.KindOf(err) == jobs.Unsupported
@@ -158,11 +163,12 @@ type delivery struct {
 	description Description
 	options     Options
 	hooks       Hooks
-	reviewer    *reviewer // optional
+	reviewer    *reviewer       // optional
+	superseded  []notice.Notice // the risk of printed output
 }
 
 // Run delivers a job's results, and does everything but seal it. Results that are not complete are no error; see Report. A
-// verification that does not pass gives ErrNotVerified.
+// verification that does not pass gives ErrNotVerified, and a risk that is not accepted gives a *risk.Error.
 func Run(ctx context.Context, source Source, o Options, h Hooks) (_ *Report, err error) {
 	h.Backups = cmp.Or(h.Backups, &undo.Backups{Notify: h.Notify})
 	d := &delivery{Report: &Report{Dir: o.Dir}, source: source, description: source.Describe(), options: o, hooks: h}
@@ -175,7 +181,7 @@ func Run(ctx context.Context, source Source, o Options, h Hooks) (_ *Report, err
 	d.description.Label.Backups = h.Backups
 	finish := d.preventMail(ctx)
 	defer func() { finish(err) }()
-	if d.reviewer = newReviewer(d.description.Label, h); d.reviewer != nil {
+	if d.reviewer = newReviewer(d.description.Label, h, o.AcceptRisks); d.reviewer != nil {
 		defer d.finishReview()
 	}
 	if o.NoFolder {
@@ -210,8 +216,10 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 		return err
 	}
 	defer d.warnOfRenames(folder) // The combine step may add some, and they matter after a failed step too.
-	for _, step := range []func(context.Context, *results.Folder) error{d.review, d.verify, d.replace, d.exportFolder, d.combine, d.sync} {
-		if err := step(ctx, folder); err != nil {
+	for _, step := range []func(context.Context, *results.Folder) error{d.reviewFolder, d.verify, d.replace, d.combineAndExport, d.sync} {
+		if err := step(ctx, folder); d.Stage == Withholding && d.options.Temporary { // The units' messages may explain the risk.
+			return errors.Join(err, d.replay(folder, io.Discard))
+		} else if err != nil {
 			return err
 		}
 	}
@@ -238,6 +246,9 @@ func (d *delivery) withoutFolder(ctx context.Context) (err error) {
 		return err
 	}
 	d.Notices = spool.Notices(d.Rows)
+	if err := d.reviewUnits(ctx); err != nil {
+		return err
+	}
 	if err := d.verify(ctx, nil); err != nil {
 		return err
 	}
@@ -264,17 +275,17 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 		return d.fillFromFolder(ctx, sink, err)
 	}
 	if err == nil {
-		d.warnOfSuperseded(printed.Superseded(d.Rows))
+		d.superseded = supersededRisk(printed.Superseded(d.Rows))
 		err = d.reportUnconfirmed()
 	}
 	if err != nil || d.reviewer == nil {
 		return err
 	}
 	if continues {
-		err = d.reviewer.addSavedFiles(folder)
+		err = d.reviewer.addSaved(folder)
 	}
 	d.reviewer.finishUnits(d.Complete())
-	return err
+	return cmp.Or(err, d.reviewer.readErr)
 }
 
 // follow writes units into the folder and passes them to OnUnit as they finish. It keeps the folder locked.
@@ -292,24 +303,6 @@ func (d *delivery) follow(ctx context.Context, sink *collect.Folder, visitor *co
 	return err
 }
 
-// review finds what the user should know about the units beyond their status.
-func (d *delivery) review(_ context.Context, folder *results.Folder) (err error) {
-	if d.Notices, err = folder.Notices(); err != nil {
-		return err
-	}
-	if row, found := d.Rows.Find(func(r results.Row) bool { return r.Status == ledger.Failed }); found {
-		d.FailureTail, err = folder.StderrTail(row.Unit)
-	}
-	return err
-}
-
-func (d *delivery) warnOfSuperseded(units []uint64) {
-	if len(units) > 0 && d.hooks.Notify != nil {
-		d.hooks.Notify(notice.Warningf("the output of %s is no longer accepted, although it was printed; the first is unit %d",
-			program.Count(uint64(len(units)), "unit"), units[0]).WithHint("run gridctl results for this job again, to get the accepted output"))
-	}
-}
-
 func (d *delivery) warnOfRenames(folder *results.Folder) {
 	if d.hooks.Notify == nil {
 		return
@@ -317,7 +310,7 @@ func (d *delivery) warnOfRenames(folder *results.Folder) {
 	if warning, err := folder.RenameWarning(); err != nil {
 		d.hooks.Notify(notice.Warningf("cannot check for renamed result files: %v", err))
 	} else if warning != "" {
-		d.hooks.Notify(notice.Warningf("%s", warning))
+		d.hooks.Notify(notice.Harmless.Newf("%s", warning))
 	}
 }
 
@@ -351,9 +344,32 @@ func (d *delivery) replace(_ context.Context, folder *results.Folder) error {
 	return nil
 }
 
-func (d *delivery) combine(ctx context.Context, folder *results.Folder) (err error) {
-	if d.Stage = Combining; d.hooks.Combine != nil && (d.Complete() || d.options.Partial) {
-		d.Combined, err = d.hooks.Combine(ctx, folder)
+func (d *delivery) willCombine() bool {
+	return d.hooks.Combine != nil && !d.options.NoFolder && (d.Complete() || d.options.Partial)
+}
+
+// combineAndExport runs the combine step first, because only its result shows whether the job has further risks. If that step fails, the
+// units' results are still exported, unless they have a risk.
+func (d *delivery) combineAndExport(ctx context.Context, folder *results.Folder) error {
+	if !d.willCombine() {
+		return d.exportFolder(ctx, folder)
 	}
-	return err
+	d.Stage = Combining
+	var failure error
+	d.Combined, failure = d.hooks.Combine(ctx, folder)
+	err := cmp.Or(ctx.Err(), d.reviewCombined(ctx))
+	switch {
+	case err != nil && failure != nil:
+		d.Stage = Combining
+		return failure
+	case d.Stage == Withholding:
+		return errors.Join(err, folder.DropCombined())
+	case err != nil:
+		return err
+	}
+	if err := d.exportFolder(ctx, folder); err != nil {
+		return errors.Join(err, failure)
+	}
+	d.Stage = Combining
+	return failure
 }

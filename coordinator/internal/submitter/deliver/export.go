@@ -37,11 +37,13 @@ func (d *delivery) exportFolder(ctx context.Context, folder *results.Folder) (er
 	if d.Stage = Exporting; d.Staged {
 		return nil // The old table and collected files stay with the old results.
 	}
-	if o.Temporary {
-		err = d.replay(folder)
+	if o.Table != "" || o.Concat { // The table comes first, because it may have a risk.
+		if err = d.exportOutputOf(folder); d.Stage == Withholding {
+			return err
+		}
 	}
-	if o.Table != "" || o.Concat {
-		err = errors.Join(err, d.exportOutputOf(folder))
+	if o.Temporary {
+		err = errors.Join(d.replay(folder, d.hooks.Stdout), err)
 	}
 	if o.Collect != "" {
 		err = errors.Join(err, d.collectFiles(ctx, folder))
@@ -53,13 +55,13 @@ func (d *delivery) exportFolder(ctx context.Context, folder *results.Folder) (er
 }
 
 // replay writes the standard output and error of all units that have ended, in order. It leaves out the output that the table has.
-func (d *delivery) replay(folder *results.Folder) error {
+func (d *delivery) replay(folder *results.Folder, to io.Writer) error {
 	inTable, replay := !d.options.PrintsOutput(), d.hooks.Replay
 	if replay == nil {
 		replay = (*results.Folder).CopyOutput
 	}
 	for row := range d.Rows.All() {
-		stdout := d.hooks.Stdout
+		stdout := to
 		if inTable && row.Status == ledger.Accepted {
 			stdout = io.Discard
 		}
@@ -75,7 +77,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	options := results.CollectOptions{
 		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
 		Submitted:  d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
-		Protection: o.Protection,
+		Protection: o.Protection, Temporary: o.Temporary, Except: o.uncollected(),
 	}
 	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
 		options.Submitted = time.Time{}
@@ -88,12 +90,6 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if results.Resolved(review.Dir) == results.Resolved(o.Collect) { // A direct run would not see the files of another folder either.
 		options.Rewritten = review.Rewritten()
 	}
-	if o.Temporary {
-		options.Temporary = true
-		if o.From != "" { // Every unit has a file of that name, and the table has their contents.
-			options.Except = []string{path.Clean(o.From)}
-		}
-	}
 	if d.needsSync() {
 		options.Flush = d.hooks.Flush.Files
 	}
@@ -105,11 +101,19 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	}
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
-	// The record only labels files in a later question, so the delivery does not depend on it.
-	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs); err != nil && d.hooks.Notify != nil {
+	// The record only labels files for a later job, so the delivery does not depend on it.
+	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs, review.Marks...); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))
 	}
 	return err
+}
+
+// uncollected returns the file of From if the folder is temporary. Every unit has a file of that name, and the table has their contents.
+func (e *Exports) uncollected() []string {
+	if !e.Temporary || e.From == "" {
+		return nil
+	}
+	return []string{path.Clean(e.From)}
 }
 
 // inputKey identifies an input.
@@ -194,7 +198,7 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create
 		return err
 	}
 	defer func() { err = errors.Join(err, table.Close()) }()
-	table.Backups = d.hooks.Backups
+	table.Backups, table.Check = d.hooks.Backups, d.checkTableChanges
 	table.OnComplete = func(content jobs.Digest) {
 		record := results.TableRecord{Job: d.description.Label.ID, Complete: complete}
 		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
@@ -211,8 +215,5 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create
 		return err
 	}
 	d.TableChanges = &changes
-	if o.Temporary && changes.Binary > 0 { // An error keeps the temporary results folder.
-		return jobs.Errorf(jobs.Invalid, "%s lacks some bytes of the units' output", o.Table)
-	}
 	return nil
 }

@@ -1,8 +1,13 @@
 package deliver
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
+	"strings"
 	"sync"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -10,31 +15,40 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
-const combineSubject = "the combine step"
+const (
+	combineSubject = "the combine step"
+	combineUnit    = math.MaxUint64 // stands for that step among the units
+	// maxReportingUnits bounds the units whose reports of missing files are kept.
+	maxReportingUnits = 1000
+)
 
 // reviewer passes results to the job's review, and reports each file that the units lack once.
 type reviewer struct {
 	notify func(unsent.Missing)
 
-	mu      sync.Mutex // guards the fields below
-	review  *unsent.Review
-	lacking unsent.Lacking
+	mu       sync.Mutex // guards the fields below
+	review   *unsent.Review
+	lacking  unsent.Lacking
+	reported map[uint64][]unsent.Missing // by unit; see unsent.ReportedMissing
+	readErr  error                       // of a unit's standard error
 }
 
 // newReviewer returns nil if the job was not read from a folder of this user.
-func newReviewer(label results.Job, h Hooks) *reviewer {
-	r, saved := &reviewer{notify: h.OnMissing, review: h.Review}, new(unsent.Review)
+func newReviewer(label results.Job, h Hooks, acceptRisks []string) *reviewer {
+	r, saved := &reviewer{notify: h.Adviser.WarnOfObserved, review: h.Review, reported: map[uint64][]unsent.Missing{}}, new(unsent.Review)
 	switch isSaved := h.Written.LoadReview(label.ID, saved); {
-	case h.OnMissing == nil || !isSaved && r.review == nil:
+	case h.Adviser == nil || !isSaved && r.review == nil:
 		return nil
 	case r.review == nil:
 		r.review = saved
 	default:
 		r.review.Continue(saved)
 	}
+	r.review.Accept(acceptRisks)
 	return r
 }
 
@@ -45,6 +59,8 @@ func (d *delivery) reviewed(sink collect.Sink) collect.Sink {
 	}
 	return collect.Tee{Sink: sink, Storing: func(unit uint64, r *results.Result) {
 		d.reviewer.add(fmt.Sprint("unit ", unit), r)
+		stderr, err := r.Data().Stderr.Bytes()
+		d.reviewer.addStderr(unit, stderr, err)
 		// The folder does not keep observations, and a later download skips the units that it has. Few units are observed.
 		if r.Observation != "" && !d.description.Label.Local {
 			d.saveReview()
@@ -80,15 +96,66 @@ func (r *reviewer) add(subject string, result *results.Result) {
 	r.report(r.review.Add(subject, result.Observation, files))
 }
 
-// addSavedFiles adds the files of the units that an earlier download has saved. If that was killed, its review lacks them.
-func (r *reviewer) addSavedFiles(sink *collect.Folder) error {
+// addStderr records the missing files that a unit's standard error names, in place of those of an earlier result. err is from reading it.
+func (r *reviewer) addStderr(unit uint64, stderr []byte, err error) {
+	found := unsent.ReportedMissing(r.review.Dir, stderr)
+	found = slices.DeleteFunc(found, func(m unsent.Missing) bool { return r.review.SentFolders[m.Name] })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.readErr = cmp.Or(r.readErr, err)
+	if delete(r.reported, unit); len(found) > 0 && len(r.reported) < maxReportingUnits {
+		r.reported[unit] = found
+	}
+}
+
+// addSaved adds the units that an earlier download has saved. If that was killed, its review lacks their files.
+func (r *reviewer) addSaved(sink *collect.Folder) error {
 	folder, err := sink.Open()
 	if err != nil {
 		return err
 	}
+	for row := range folder.Rows().All() {
+		stderr, err := folder.Stderr(row.Unit)
+		r.addStderr(row.Unit, stderr, err)
+	}
 	names, err := folder.FileNames()
 	r.review.Add("", "", names)
 	return err
+}
+
+// reportedMissing returns the files that accepted units have reported as missing. A message may name an input for another reason, as in
+// "pattern not found in a.txt". So a file that the job sends counts only if it is another unit's, and the message is the system's.
+func (r *reviewer) reportedMissing(rows *results.Rows, inputs func() map[string]manifest.Role) (missing []unsent.Missing) {
+	for _, unit := range slices.Sorted(maps.Keys(r.reported)) {
+		subject := fmt.Sprint("unit ", unit)
+		if unit == combineUnit {
+			subject = combineSubject
+		} else if rows.At(unit).Status != ledger.Accepted {
+			continue
+		}
+		for _, m := range r.reported[unit] {
+			if role, isSent := inputs()[m.Name]; !isSent || role == manifest.RolePerUnit && strings.Contains(m.Reason, "No such file") {
+				m.Reason = fmt.Sprintf("%s printed %.200q", subject, m.Reason)
+				missing = append(missing, m)
+			}
+		}
+	}
+	return missing
+}
+
+// inputRoles returns a function that fetches the job's list of inputs once. If that fails, every file counts as unsent.
+func (d *delivery) inputRoles(ctx context.Context) func() map[string]manifest.Role {
+	return sync.OnceValue(func() map[string]manifest.Role {
+		inputs, err := d.source.Inputs(ctx)
+		if err != nil && d.hooks.Notify != nil {
+			d.hooks.Notify(notice.Warningf("cannot check which files the units had: %v", err))
+		}
+		roles := map[string]manifest.Role{}
+		for _, in := range inputs {
+			roles[in.Path] = in.Role
+		}
+		return roles
+	})
 }
 
 func (r *reviewer) report(found []unsent.Missing) {
@@ -125,7 +192,9 @@ func (r *reviewer) finish(report *Report) *unsent.Lacking {
 		return report.Rows.Any(func(row results.Row) bool { return row.Status == status })
 	}
 	if has(ledger.Accepted) && !has(ledger.Open) {
-		r.lacking.Mentioned = slices.DeleteFunc(r.review.Unsettled(allObserved), r.isReported)
+		if r.lacking.Mentioned, r.lacking.Similar = r.review.Unsettled(allObserved, r.lacking.Observed...), nil; !allObserved {
+			r.lacking.Similar = slices.DeleteFunc(r.review.FilesOfOtherUnits(), r.isReported)
+		}
 	} else if !has(ledger.Accepted) {
 		r.lacking.Untested = slices.DeleteFunc(slices.Clone(r.review.Mentioned), r.isReported)
 	}

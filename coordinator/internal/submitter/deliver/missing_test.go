@@ -2,6 +2,7 @@ package deliver_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -9,12 +10,15 @@ import (
 
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/deliver"
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -40,17 +44,18 @@ func (p *project) submitNative(units uint64, work gridtest.Work) *job.Job {
 	return j
 }
 
-// download returns the warnings about observed files, followed by the names of the mentioned ones. Like a later command, the next
+// download returns the warnings about observed files, followed by the names of the risks. Like a later command, the next
 // download has only the saved review.
 func (p *project) download(j *job.Job, onWarning func()) (warnings []string) {
-	p.hooks.OnMissing = func(m unsent.Missing) {
-		warnings = append(warnings, m.Reason)
+	p.hooks.Adviser = draft.NewAdviser(draft.FileForm, func(n notice.Notice) {
+		warnings = append(warnings, n.Text)
 		onWarning()
-	}
+	})
 	report, err := deliver.Run(p.T.Context(), deliver.Grid{Job: j}, p.options, p.hooks)
-	p.must(err)
-	for _, m := range report.Lacking.Mentioned {
-		warnings = append(warnings, m.Name)
+	if withheld, isRisk := errors.AsType[*risk.Error](err); isRisk && report.Stage == deliver.Withholding {
+		warnings = append(warnings, risk.Names(withheld.Risks)...)
+	} else {
+		p.must(err)
 	}
 	p.hooks.Review = nil
 	return warnings
@@ -79,8 +84,8 @@ func TestFirstObservedResultWarnsAndLaterDownloadsRepeatIt(t *testing.T) {
 	}
 }
 
-func TestWhenAMentionedFileGetsAWarning(t *testing.T) {
-	returned, mention := record.Outcome{Files: []record.File{{Path: "report.csv"}}}, []string{"report.csv"}
+func TestWhenAMentionedFileIsARisk(t *testing.T) {
+	returned, mention := record.Outcome{Files: []record.File{{Path: "report.csv"}}}, []string{"missing:report.csv"}
 	for name, test := range map[string]struct {
 		last     gridtest.Result // The other unit is observed, and misses nothing.
 		combined *results.Result
@@ -95,7 +100,7 @@ func TestWhenAMentionedFileGetsAWarning(t *testing.T) {
 		"a unit is open":                   {last: gridtest.Result{Takes: time.Hour}},
 		"the combine step looks for it": {
 			combined: &results.Result{Observation: missed("report.csv")},
-			want:     []string{"the combine step looked for report.csv, which is here but was not sent"},
+			want:     []string{"the combine step looked for report.csv, which is here but was not sent", "missing:report.csv"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

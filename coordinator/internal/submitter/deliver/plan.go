@@ -38,6 +38,8 @@ type Options struct {
 	SkipVerify bool    `json:"skip_verify,omitempty"`
 	Seal       Sealing `json:"seal,omitempty"`
 	Sync       bool    `json:"sync,omitempty"` // put the folder safely on disk even if no seal follows
+	// AcceptRisks has the names of further risks that do not stop the delivery.
+	AcceptRisks []string `json:"accept_risks,omitempty"`
 	Exports
 
 	// Protection limits Replace in a resumed delivery, whose user gave that permission before some of the files existed.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/submitter/warnings"
@@ -25,7 +26,6 @@ type Form struct {
 	// KeyNote follows a hint that names a key of job.yaml.
 	KeyNote string
 
-	listAll                 string // the command or flag that lists all missing things
 	sendInput, createFolder string
 	inputFlag               string // "" if the keys inputs and folders can be used
 }
@@ -34,13 +34,13 @@ type Form struct {
 var (
 	FileForm = &Form{
 		Caller: warnings.JobFile, AcceptExitCode1: "add success_codes: [0, 1] to job.yaml",
-		listAll: "gridctl validate", sendInput: "add it to inputs", createFolder: "add it to folders",
+		sendInput: "add it to inputs", createFolder: "add it to folders",
 		SupplyCommand: "check its spelling, or add its conda package to packages in job.yaml, or put the program into the job's " +
 			"folder, and submit the job again",
 	}
 	LineForm = &Form{
 		Caller: warnings.OneLine, AcceptExitCode1: "pass --success-codes 0,1", KeyNote: " (--save writes a job.yaml)",
-		listAll: "--dry-run", sendInput: "send it with --input", createFolder: "make your program create it", inputFlag: "--input",
+		sendInput: "send it with --input", createFolder: "make your program create it", inputFlag: "--input",
 		SupplyCommand: "check its spelling, or supply it with -p PACKAGE, or put the program into the current folder",
 	}
 )
@@ -68,11 +68,13 @@ const (
 // Adviser reports the files and variables that a job's units lack, and how to send them. It prints each remedy once.
 type Adviser struct {
 	*Form
-	notify func(notice.Notice)
+	// Group is that of a confidential job, and Offered that of unsent.Review. Both are optional.
+	Group   string
+	Offered []string
 
+	notify   func(notice.Notice)
 	advised  []unsent.Missing // the missing things whose remedy has been printed
 	untested []unsent.Missing // see unsent.Lacking
-	offered  []string         // likewise
 	observed int              // the calls of WarnOfObserved
 }
 
@@ -81,17 +83,26 @@ func NewAdviser(form *Form, notify func(notice.Notice)) *Adviser {
 	return &Adviser{Form: form, notify: notify}
 }
 
-// NoteMissing reports the texts of DescribeUnsent, with their remedies.
-func (d *Draft) NoteMissing() {
-	a := d.Adviser
-	certain, _ := d.Missing()
-	warning, note := d.DescribeUnsent()
-	if len(certain) > MaxNoted {
-		warning += " (" + a.listAll + " lists all)"
+// RisksOf returns a risk for each missing thing that is not accepted, with one hint for all. phrase starts their texts.
+func (a *Adviser) RisksOf(phrase string, missing []unsent.Missing, accepted risk.Accepted) (risks []notice.Notice) {
+	a.advised = append(a.advised, missing...)
+	missing = unaccepted(missing, accepted)
+	hint := a.remedies(missing)
+	for _, m := range missing {
+		risks = append(risks, m.Risk().Newf("%s %s (%s)", phrase, m, m.Reason).WithHint(hint))
 	}
-	a.offered = d.Review.Offered
-	a.warnOfMissing(warning, certain, d.GroupName())
-	a.notify(notice.Infof("%s", note))
+	return risks
+}
+
+// unaccepted returns the first of the missing things with each name, unless its risk is accepted.
+func unaccepted(missing []unsent.Missing, accepted risk.Accepted) (open []unsent.Missing) {
+	isListed := map[string]bool{}
+	for _, m := range missing {
+		if name := m.Risk().Newf("").Name; !isListed[name] && !accepted.Covers(name) {
+			open, isListed[name] = append(open, m), true
+		}
+	}
+	return open
 }
 
 // WarnOfObserved reports a file that an observed unit lacked.
@@ -101,47 +112,39 @@ func (a *Adviser) WarnOfObserved(m unsent.Missing) {
 	}
 }
 
-// WarnOfLacking reports the rest of what the units lacked, and how to send it. l may be nil.
-func (a *Adviser) WarnOfLacking(l *unsent.Lacking, group string) {
+// WarnOfLacking reports the rest of what the trial runs lacked, and how to send it. l may be nil.
+func (a *Adviser) WarnOfLacking(l *unsent.Lacking) {
 	if l == nil {
 		return
 	}
-	a.untested, a.offered = l.Untested, l.Offered
+	a.untested, a.Offered = l.Untested, l.Offered
 	if more := len(l.Observed) - maxObserved; more > 0 {
 		a.notify(notice.Warningf("the units lacked %s", program.Count(more, "further file")))
 	}
-	missing := slices.Concat(l.Observed, l.Mentioned)
+	a.notify(notice.Warningf("%s", describeMissing("the units did not have ", l.Similar)))
+	missing := slices.Concat(l.Observed, l.Similar)
 	if slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.Kind == unsent.File }) {
 		missing = append(missing, l.Untested...)
 	}
-	a.warnOfMissing(DescribeLacking(l), missing, group)
+	if slices.ContainsFunc(missing, func(m unsent.Missing) bool { return !a.isAdvised(m) }) {
+		a.advised = append(a.advised, missing...)
+		a.notify(notice.Hintf("%s", a.remedies(missing)))
+	}
 }
 
-// warnOfMissing prints a warning, which may be empty, and the remedies for some missing things unless the user has seen all of them.
-func (a *Adviser) warnOfMissing(warning string, named []unsent.Missing, group string) {
-	if !slices.ContainsFunc(named, func(m unsent.Missing) bool { return !a.isAdvised(m) }) {
-		a.notify(notice.Warningf("%s", warning))
-		return
-	}
-	a.advised = append(a.advised, named...)
+// remedies returns the ways to send some missing things, one on each line.
+func (a *Adviser) remedies(missing []unsent.Missing) string {
 	var remedies []string
-	if remedy := a.RemedyFor(named); remedy != "" {
-		remedy = fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: group}.Readers())
-		remedies = append(remedies, remedy+a.folderRemedy(named))
+	if remedy := a.RemedyFor(missing); remedy != "" {
+		remedy = fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: a.Group}.Readers())
+		remedies = append(remedies, remedy+a.folderRemedy(missing))
 	}
-	for _, m := range named {
+	for _, m := range missing {
 		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
 			remedies = append(remedies, limit)
 		}
 	}
-	n := notice.Warningf("%s", warning)
-	if warning != "" && len(remedies) > 0 {
-		n.Hint, remedies = remedies[0], remedies[1:]
-	}
-	a.notify(n)
-	for _, remedy := range remedies {
-		a.notify(notice.Hintf("%s", remedy))
-	}
+	return strings.Join(remedies, "\n")
 }
 
 func (a *Adviser) isAdvised(m unsent.Missing) bool {
@@ -174,7 +177,7 @@ func (a *Adviser) FailureHint(advice Advice) string {
 // folderRemedy returns the end of a hint if --send-folder would send any of some missing things, or "".
 func (a *Adviser) folderRemedy(missing []unsent.Missing) string {
 	switch {
-	case !slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.IsAmong(a.offered) }):
+	case !slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.IsAmong(a.Offered) }):
 		return ""
 	case slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.Kind == unsent.Variable }):
 		return ", or use --send-folder for the files"

@@ -1,11 +1,16 @@
 package draft
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
@@ -19,13 +24,13 @@ func TestAMissingFileGetsOneRemedy(t *testing.T) {
 	if got := a.FailureHint(advice); got != "not sent: send it with --input" {
 		t.Errorf("for a one-line job: %q", got)
 	}
-	for _, warning := range []string{"before", "after"} {
-		a.warnOfMissing(warning, []unsent.Missing{{Kind: unsent.File, Name: "d/a"}}, "")
+	for range 2 {
+		a.WarnOfLacking(&unsent.Lacking{Observed: []unsent.Missing{{Kind: unsent.File, Name: "d/a"}}})
 	}
 	if got := a.FailureHint(advice); got != "" {
 		t.Errorf("the remedy is repeated: %q", got)
 	}
-	if got := stderr.String(); strings.Count(got, "warning: ") != 2 || strings.Count(got, "hint: ") != 1 {
+	if got := stderr.String(); strings.Count(got, "--input d/a") != 1 {
 		t.Errorf("got %q", got)
 	}
 }
@@ -64,20 +69,47 @@ func TestRemedyNamesAllFilesButNeverTheWholeFolder(t *testing.T) {
 	}
 }
 
-func TestADraftAdvisesInItsOwnForm(t *testing.T) {
+func TestRisksStopAJobThatIsToRun(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, name := range strings.Fields("V1 V2 V3 V4 V5 V6") {
-		t.Setenv(name, "1")
+	t.Setenv("V1", "1")
+	t.Setenv("V2", "1")
+	const job = "name: j\nunits: 1\ncommand: [sh, -c, 'echo $V1 $V2']\n"
+	yes := func(string) (bool, error) { return true, nil }
+	for name, test := range map[string]struct {
+		key       string
+		options   Options
+		refused   string // the hint
+		warned    bool
+		remembers string
+	}{
+		"by default":       {refused: "pass --env V1 --env V2 (.*)\nto run the job anyway, pass --accept-risk unset:V1 --accept-risk unset:V2"},
+		"on this machine":  {options: Options{Purpose: RunHere}, refused: "unset:V2"},
+		"one is accepted":  {key: "accept_risks: [unset:V1]", refused: `pass --env V2 \(`},
+		"private names":    {options: Options{Accepted: risk.Accepted{Names: []string{"V1", "V2"}}}, refused: "unset:V1"},
+		"both are":         {key: "accept_risks: unset:V1", options: Options{Accepted: risk.Accepted{Names: []string{"unset:V2"}}}, remembers: "unset:V1 unset:V2"},
+		"the user agrees":  {options: Options{Ask: yes}, remembers: "unset:V1 unset:V2"},
+		"they are sent":    {options: Options{Env: []string{"V1,V2"}}},
+		"it is only shown": {options: Options{Purpose: Check}, warned: true, remembers: "unset:V1 unset:V2"},
+	} {
+		warned := false
+		test.options.Notify = func(n notice.Notice) { warned = warned || n.Kind == notice.Warning && n.Text != "" }
+		d, err := Prepare(t.Context(), Source{Path: Stdin, Stdin: strings.NewReader(job + test.key)}, test.options)
+		switch _, isRisk := errors.AsType[*risk.Error](err); {
+		case isRisk != (test.refused != ""), warned != test.warned, !regexp.MustCompile(test.refused).MatchString(jobs.HintOf(err)):
+			t.Errorf("%s: warned: %t, error: %v, hint: %s", name, warned, err, jobs.HintOf(err))
+		case !isRisk && (err != nil || strings.Join(d.Review.Accepted, " ") != test.remembers):
+			t.Errorf("%s: %v, %+v", name, err, d)
+		}
 	}
-	d := prepared(t, Source{Path: Stdin, Stdin: strings.NewReader("name: j\nunits: 1\ncommand: [sh, -c, 'echo $V1 $V2 $V3 $V4 $V5 $V6']")})
-	if d.Adviser.Form != FileForm {
-		t.Errorf("a job.yaml has the form %+v", d.Adviser.Form)
-	}
-	for form, want := range map[*Form]string{FileForm: "and 1 more (gridctl validate lists all)", LineForm: "and 1 more (--dry-run lists all)"} {
-		var got []notice.Notice
-		d.Adviser = NewAdviser(form, func(n notice.Notice) { got = append(got, n) })
-		if d.NoteMissing(); !strings.HasSuffix(got[0].Text, want) || !strings.Contains(got[0].Hint, "pass --env V1 --env V2") {
-			t.Errorf("got %q, expected %q", got, want)
+}
+
+func TestAJobFileCannotAcceptPrivateData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{".env", "'*.pem'", "'missing:'", "harmless:x", "{missing: .env}"} {
+		job := strings.NewReader("name: j\nunits: 1\ncommand: 'true'\naccept_risks: [" + name + "]")
+		_, err := Prepare(t.Context(), Source{Path: Stdin, Stdin: job}, Options{Notify: notice.AsText(nil)})
+		if problems, _ := errors.AsType[manifest.Problems](err); len(problems) != 1 || problems[0].Line != 4 {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

@@ -50,9 +50,6 @@ func (d *Draft) WarnOfFiles(files []sent.File, notify func(notice.Notice)) {
 	if d.line == nil {
 		return
 	}
-	for _, warning := range []string{d.line.exclusionWarning(files), d.uncalledPythonWarning(files)} {
-		if warning != "" {
-			notify(notice.Warningf("%s", warning))
-		}
-	}
+	notify(notice.Warningf("%s", d.line.exclusionWarning(files)))
+	notify(notice.Unknown.Newf("%s", d.uncalledPythonWarning(files)))
 }

@@ -7,6 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // Draft is a job that is ready to be built.
@@ -26,6 +27,7 @@ type Draft struct {
 	software softwareChoice
 	others   offer.Choice
 	accepted risk.Accepted
+	risks    []notice.Notice // see holdRisks
 }
 
 // Entry is one thing that a run at home has.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
@@ -35,7 +36,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	}
 	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
 	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
-	review.Offered = d.others.Unsent
+	review.Offered, review.SentFolders = d.others.Unsent, sentFolders(s)
 	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
@@ -68,8 +69,24 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		}
 	}
 	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
-	d.Review = review
+	if d.Review = review; m.Combine != nil {
+		review.SharedPatterns, review.SentOutput = unsent.PatternsOf(s.Inputs), sentOutput(s, review.Marks, j.Scripts)
+	}
 	return unsent.Find(j, unsent.CurrentEnvironment()), nil
+}
+
+// sentOutput returns the value for unsent.Review.SentOutput: an input that the job names as an output, that its combine step reads from the
+// units, or that gridctl has delivered for a job with one of these marks.
+func sentOutput(s *manifest.Spec, marks []string, scripts []unsent.Script) string {
+	outputs := unsent.CombinedFiles(append(slices.Clone(scripts), unsent.Script{Text: manifest.JoinWords(s.Job.Combine.Args)}))
+	outputs = append(outputs, slices.DeleteFunc(slices.Clone(s.Job.Outputs), func(entry string) bool { return strings.Trim(entry, "./*") == "" })...)
+	delivered := results.UserWritten().Outputs(s.Dir)
+	for _, name := range s.Inputs {
+		if matchesAnyEntry(outputs, name) || slices.ContainsFunc(delivered.Of(name).Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {
+			return name
+		}
+	}
+	return ""
 }
 
 func readHead(path string) (string, error) {
@@ -158,18 +175,6 @@ func indirectArguments(s *manifest.Spec, scripts []unsent.Script) (arguments []u
 func hasWord(text, word string) bool {
 	return strings.Contains(text, word) &&
 		regexp.MustCompile(`(^|[^\w/.$-])\$?`+regexp.QuoteMeta(strings.ToValidUTF8(word, "\ufffd"))+`($|[^\w.-])`).MatchString(text)
-}
-
-// DescribeUnsent returns a warning about the things that the units will lack, and a note about the files that they may only write.
-// Each is empty if there are none.
-func (d *Draft) DescribeUnsent() (warning, note string) {
-	certain, mayBeOutputs := d.Missing()
-	return describeMissing("the units will not have ", certain), describeMissing("not sent, which matters if the units read them: ", mayBeOutputs)
-}
-
-// DescribeLacking returns a warning about the files that only the text of a job's scripts names, or "".
-func DescribeLacking(l *unsent.Lacking) string {
-	return describeMissing("the units did not have ", l.Mentioned)
 }
 
 // describeMissing lists the first few things that units lack on one line, after a prefix. It returns "" if there are none.

@@ -55,8 +55,9 @@ type Options struct {
 	Notify  func(notice.Notice)
 	// Allow lists the folders into which links in the job's folder may lead.
 	Allow []string
-	// Accepted has the risks that the user has accepted; see Draft.Approve.
+	// Accepted has the risks that the user has accepted. Ask asks about any other risks to results; see also Draft.Approve.
 	Accepted risk.Accepted
+	Ask      Ask
 	// Env has further variables of a job.yaml; see ParseEnv.
 	Env    []string
 	Folder FolderOptions
@@ -64,44 +65,56 @@ type Options struct {
 	CountPrograms func(group string, programs []string) (map[string]tools.Count, error)
 	// SkipUnsent leaves out the entries that are not sent, for a caller whose job.yaml only wraps the user's code.
 	SkipUnsent bool
-	// OnEntries receives the draft when its entries are complete, before the slow work on its packages.
-	OnEntries func(*Draft)
+	// OnEntries is called when the entries are complete, before the slow work on the packages.
+	OnEntries func()
 }
 
 func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == RunHere }
 
-// Prepare checks a job and selects its contents, without reading its input files. Mistakes in the job are manifest.Problems.
+// Prepare checks a job and selects its contents, without reading its input files. Mistakes in the job are manifest.Problems. If
+// the job is to run, a risk to its results is a *risk.Error.
 func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	if err := o.Accepted.Check(); err != nil {
 		return nil, err
 	}
 	d := &Draft{Support: map[string]executor.Support{}, line: source.Line, accepted: o.Accepted, Adviser: NewAdviser(FileForm, o.Notify)}
-	if err := Interruptibly(ctx, func() error { return d.load(ctx, source, &o) }); err != nil {
+	notify := o.Notify
+	o.Notify = d.holdRisks(notify)
+	if err := d.prepare(ctx, source, &o); err != nil {
 		return nil, err
+	}
+	d.packages.Notify = notify
+	return d, d.checkRisks(&o)
+}
+
+func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
+	if err := Interruptibly(ctx, func() error { return d.load(ctx, source, o) }); err != nil {
+		return err
 	}
 	if d.line != nil {
 		d.Adviser.Form = LineForm
-		if err := d.addSoftware(ctx, &o); err != nil {
-			return nil, err
+		if err := d.addSoftware(ctx, o); err != nil {
+			return err
 		}
 	}
 	if err := Interruptibly(ctx, func() error { return d.listEntries(!o.SkipUnsent) }); err != nil {
-		return nil, err
+		return err
 	}
 	if o.OnEntries != nil {
-		o.OnEntries(d)
+		o.OnEntries()
 	}
+	d.Adviser.Group, d.Adviser.Offered = d.GroupName(), d.others.Unsent
 	if d.reportNotes(o.Notify); o.Purpose == Save {
-		return d, nil
+		return nil
 	}
 	d.applyDefaults()
-	if err := d.resolvePackages(ctx, &o); err != nil {
-		return nil, err
+	if err := d.resolvePackages(ctx, o); err != nil {
+		return err
 	}
-	if err := d.reviewSoftware(ctx, &o); err != nil || o.Purpose != RunHere {
-		return d, err
+	if err := d.reviewSoftware(ctx, o); err != nil || o.Purpose != RunHere {
+		return err
 	}
-	return d, d.CoverPlatforms(ctx, ThisMachine)
+	return d.CoverPlatforms(ctx, ThisMachine)
 }
 
 // load sets Spec and Support.
@@ -197,6 +210,11 @@ func (d *Draft) checkLimits() error {
 }
 
 func (d *Draft) reportNotes(notify func(notice.Notice)) {
+	_, mayBeOutputs := d.Missing()
+	notify(notice.Unknown.Newf("%s", describeMissing("not sent, which is a risk unless the units write them: ", unaccepted(mayBeOutputs, d.acceptedForResults()))))
+	for _, n := range d.Spec.Notices {
+		notify(n)
+	}
 	for _, folder := range d.Spec.Results {
 		notify(notice.Infof("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
 	}
@@ -204,10 +222,10 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 		notify(notice.Infof("%s", line))
 	}
 	if d.line != nil && len(d.line.LabelFolders) > 0 {
-		notify(notice.Warningf("%s", d.line.labelWarning(d.Entries)))
+		notify(notice.Interpretation.Newf("%s", d.line.labelWarning(d.Entries)))
 	}
 	for _, note := range d.Spec.Notes {
-		notify(notice.Warningf("%s", note))
+		notify(notice.Interpretation.Newf("%s", note))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Support)) {
 		if warning := d.Support[name].Warning; warning != "" {

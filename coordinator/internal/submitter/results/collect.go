@@ -71,7 +71,6 @@ type Collected struct {
 	// Rewritten is an entry of CollectOptions.Rewritten of which the target had another version, or "". It is untrusted.
 	Rewritten string
 
-	Repeated  []string // files that several units wrote with the same contents; at home they may all append to one
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
 	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
 }
@@ -136,9 +135,6 @@ func (c *collection) deliverAll() error {
 			return fmt.Errorf("%.200q: %w; if the disk has damaged this file, delete it", file.path, err)
 		} else if err != nil {
 			return fmt.Errorf("%.200q: %w", file.path, err)
-		}
-		if (reason == "" || replaceable) && !file.isTrace && len(versions) > 1 && file.size > 0 {
-			c.result.Repeated = append(c.result.Repeated, file.path)
 		}
 		if reason == "" {
 			if !file.isTrace {

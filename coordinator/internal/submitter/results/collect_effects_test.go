@@ -115,15 +115,19 @@ func TestNoProgramIsCollectedIntoTheSearchPath(t *testing.T) {
 	}
 }
 
-func TestCollectNamesFilesThatSeveralUnitsWrote(t *testing.T) {
+func TestRepeatedNamesEqualTextFiles(t *testing.T) {
 	c := newCollector(t)
 	for unit, own := range []string{"a.txt", "b.txt"} {
 		put(t, c.f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{
-			{Path: own, Data: []byte("done\n")}, {Path: "empty"}, {Path: "log.txt", Data: []byte("done\n")},
+			{Path: own, Data: []byte("done\n")},
+			{Path: "empty"},
+			{Path: "log.txt", Data: []byte("done\n")},
+			{Path: "index", Data: []byte("a\x00b")},
+			{Path: "clash", Data: []byte(own)},
+			{Path: "table.csv", Data: []byte("1\n")},
 		}}})
 	}
-	got, err := c.f.Collect(c.target, CollectOptions{})
-	if want := (Collected{Files: 4, Repeated: []string{"log.txt"}}); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := c.f.Repeated([]string{"table.csv"}); err != nil || !reflect.DeepEqual(got, []string{"log.txt"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

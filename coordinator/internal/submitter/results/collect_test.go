@@ -82,7 +82,7 @@ func TestCollectDeliversAllThatDoesNotClash(t *testing.T) {
 	c := newCollector(t)
 	c.options.Except = []string{"skipped"}
 	const fileAndFolder = `unit 0 wrote "d" as a file and unit 1 as a folder`
-	c.collect(Collected{Files: 5, Repeated: []string{"same"}, Withheld: []Withheld{
+	c.collect(Collected{Files: 5, Withheld: []Withheld{
 		{Path: "d", Reason: fileAndFolder}, {Path: "d/e/f", Reason: fileAndFolder}, {Path: "x", Reason: "unit 0 and unit 2 wrote different contents"},
 	}}, "log= out/a=1 same=s x=1 d=1 skipped=1", "log= out/b=2 same=s x=1 d/e/f=1 d.txt=3", "x=2 skipped=2")
 	c.has("d.txt=3 log= out/ out/a=1 out/b=2 same=s")

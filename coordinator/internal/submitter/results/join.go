@@ -46,7 +46,7 @@ func (t *Table) WriteRows(units *Rows, p Parameters, s *Spool, columns []string)
 	if t.csv {
 		write = j.writeCSV
 	}
-	err = t.commit(write)
+	err = t.commit(&j.changes, write)
 	return j.changes, err
 }
 

@@ -18,6 +18,7 @@ type Notice struct {
 	Units     int
 	FirstUnit uint64
 	Message   string // of that unit; untrusted
+	AllFailed bool   // none of the units is accepted
 }
 
 // Notices are the messages about some units. Package warnings describes them.
@@ -46,7 +47,7 @@ func (f *Folder) Notices() (n Notices, err error) {
 		if err != nil {
 			return n, err
 		}
-		n.add(row.Unit, messagesIn(row.Status, stderr))
+		n.Add(row.Unit, row.Status, stderr)
 	}
 	return n, nil
 }
@@ -59,8 +60,13 @@ func (f *Folder) UnitNotices(unit uint64, status ledger.Status) (Notices, error)
 
 // NoticesOf returns the messages of one unit.
 func NoticesOf(unit uint64, status ledger.Status, stderr []byte) (n Notices) {
-	n.add(unit, messagesIn(status, stderr))
+	n.Add(unit, status, stderr)
 	return n
+}
+
+// Add adds the messages of one unit.
+func (n *Notices) Add(unit uint64, status ledger.Status, stderr []byte) {
+	n.add(unit, status, messagesIn(status, stderr))
 }
 
 // unitMessages are one unit's contribution to Notices.
@@ -87,7 +93,8 @@ func (m unitMessages) isEmpty() bool {
 	return len(m.omission)+len(m.killed)+len(m.replaced)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
 }
 
-func (n *Notices) add(unit uint64, m unitMessages) {
+func (n *Notices) add(number uint64, status ledger.Status, m unitMessages) {
+	unit := Notice{Units: 1, FirstUnit: number, AllFailed: status != ledger.Accepted}
 	n.Omissions.count(unit, m.omission)
 	n.Killed.count(unit, m.killed)
 	n.Replaced.count(unit, m.replaced)
@@ -97,22 +104,25 @@ func (n *Notices) add(unit uint64, m unitMessages) {
 }
 
 // count adds a unit, unless its message is empty.
-func (n *Notice) count(unit uint64, message string) {
+func (n *Notice) count(unit Notice, message string) {
 	if message == "" {
 		return
 	}
-	if n.Units++; n.Units == 1 {
-		n.FirstUnit, n.Message = unit, message
+	if n.Units == 0 {
+		*n, n.Message = unit, message
+		return
 	}
+	n.Units, n.AllFailed = n.Units+1, n.AllFailed && unit.AllFailed
 }
 
 // countMessages adds a unit's messages to a list of at most limit notices.
-func countMessages(notices []Notice, unit uint64, messages []string, limit int) []Notice {
+func countMessages(notices []Notice, unit Notice, messages []string, limit int) []Notice {
 	for _, message := range messages {
 		if i := slices.IndexFunc(notices, func(known Notice) bool { return known.Message == message }); i >= 0 {
-			notices[i].Units++
+			notices[i].count(unit, message)
 		} else if len(notices) < limit {
-			notices = append(notices, Notice{Units: 1, FirstUnit: unit, Message: message})
+			unit.Message = message
+			notices = append(notices, unit)
 		}
 	}
 	return notices

@@ -26,6 +26,9 @@ func tailOf(stderr []byte) []byte { return stderr[max(0, len(stderr)-maxStderrTa
 // StderrTail returns the end of a unit's standard error, or nothing if the folder does not have the unit.
 func (f *Folder) StderrTail(unit uint64) ([]byte, error) { return f.readStderr(unit, maxStderrTail) }
 
+// Stderr returns a unit's standard error.
+func (f *Folder) Stderr(unit uint64) ([]byte, error) { return f.readStderr(unit, maxStderr) }
+
 // readStderr returns the last limit bytes of a unit's standard error, or nothing if the folder does not have the unit.
 func (f *Folder) readStderr(unit uint64, limit int64) ([]byte, error) {
 	name := path.Join(unitFolder(unit), stderrFile)

@@ -84,7 +84,7 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 func (s *Spool) Notices(rows *Rows) (n Notices) {
 	for row := range rows.All() {
 		if s.has(row) {
-			n.add(row.Unit, s.messages[row.Unit])
+			n.add(row.Unit, row.Status, s.messages[row.Unit])
 		}
 	}
 	return n

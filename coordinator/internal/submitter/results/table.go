@@ -26,6 +26,8 @@ const maxCell = 16 << 20
 
 // Table is a table file that is being written. It replaces an existing file only when it is complete.
 type Table struct {
+	// Check receives the changes of the complete table. An error keeps the file from getting its name. It is optional.
+	Check func(Changes) error
 	// OnComplete receives the digest of the complete table just before the file gets its name. It is optional.
 	OnComplete func(content jobs.Digest)
 
@@ -95,7 +97,7 @@ func (t *Table) Close() error {
 
 // Write writes one row per unit and gives the file its name.
 func (t *Table) Write(rows *Rows, p Parameters, s *Spool) (changes Changes, err error) {
-	err = t.commit(func(w io.Writer) error {
+	err = t.commit(&changes, func(w io.Writer) error {
 		if t.csv {
 			return writeCSV(w, rows, p, s, &changes)
 		}
@@ -114,11 +116,16 @@ func WriteCSV(w io.Writer, rows *Rows, p Parameters, s *Spool) error {
 	return writeCSV(w, rows, p, s, &Changes{})
 }
 
-func (t *Table) commit(write func(io.Writer) error) error {
+func (t *Table) commit(changes *Changes, write func(io.Writer) error) error {
 	sum := sha256.New()
 	out := bufio.NewWriter(io.MultiWriter(t.temp, sum))
 	if err := cmp.Or(write(out), out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", t.name, err)
+	}
+	if t.Check != nil {
+		if err := t.Check(*changes); err != nil {
+			return err
+		}
 	}
 	if t.OnComplete != nil {
 		t.OnComplete(jobs.Digest(sum.Sum(nil)))

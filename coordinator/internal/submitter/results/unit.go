@@ -130,7 +130,7 @@ func (f *Folder) Put(unit uint64, r *Result) error {
 	if unit >= f.job.Units {
 		return jobs.Errorf(jobs.Internal, "unit %d of a job of %d units", unit, f.job.Units)
 	}
-	if err := f.dropCombined(); err != nil {
+	if err := f.DropCombined(); err != nil {
 		return err
 	}
 	digest, err := f.write(unitFolder(unit), r, &unit)
@@ -144,8 +144,8 @@ func (f *Folder) Put(unit uint64, r *Result) error {
 	return nil
 }
 
-// dropCombined removes what was made of other units than those that are about to be here.
-func (f *Folder) dropCombined() error {
+// DropCombined removes the result of the combine step, as when the units are about to change.
+func (f *Folder) DropCombined() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.combined {

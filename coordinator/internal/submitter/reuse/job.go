@@ -80,7 +80,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		}
 		if twin, ok := first[unit.Key]; ok {
 			warnOfTwins.Do(func() {
-				o.Notify(notice.Warningf("units %d and %d are the same, so with reuse they get the same random seed; add a parameter that tells them apart", twin, n))
+				o.Notify(notice.SameResults.Newf("units %d and %d are the same, so with reuse they get the same random seed; add a parameter that tells them apart", twin, n))
 			})
 		}
 		first[unit.Key] = n

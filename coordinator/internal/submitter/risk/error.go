@@ -24,8 +24,12 @@ func (e *Error) Error() string {
 
 // WithOverride returns the error with its hints: the repairs, and last the given way to accept the risks.
 func (e *Error) WithOverride(override string) error {
-	hints := append(distinct(e.Risks, func(n notice.Notice) string { return n.Hint }), override)
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%w", e), "%s", strings.Join(hints, "\n"))
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "%w", e), "%s", strings.TrimSpace(Repairs(e.Risks)+"\n"+override))
+}
+
+// Repairs lists the hints of some risks, one on each line.
+func Repairs(risks []notice.Notice) string {
+	return strings.Join(distinct(risks, func(n notice.Notice) string { return n.Hint }), "\n")
 }
 
 // Describe lists the causes of some risks to results, one on each line.

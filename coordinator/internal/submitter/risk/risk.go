@@ -86,9 +86,20 @@ func Names(risks []notice.Notice) []string {
 	return slices.Compact(names)
 }
 
+// Overrides is Names for a message. If there are many, a glob stands for the risks to results of each topic.
+func Overrides(risks []notice.Notice) []string {
+	names := Names(risks)
+	for i, name := range names {
+		if topic, _ := notice.CutRisk(name); topic != "" && len(names) > maxRemedyNames {
+			names[i] = topic + ":*"
+		}
+	}
+	return slices.Compact(names)
+}
+
 // Remedy returns the change with which the user accepts some further risks.
 func (a Accepted) Remedy(risks []notice.Notice) string {
-	names, advice := Names(risks), ""
+	names, advice := Overrides(risks), ""
 	if len(names) > maxRemedyNames {
 		names, advice = names[:1], `, and likewise the others; a name may be a glob, such as "private_schools_*.csv"`
 	}

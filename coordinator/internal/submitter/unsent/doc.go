@@ -21,16 +21,20 @@
 //     or subfolder is ignored too, if the unit saw other entries there.
 //
 // If the observed units look for two or more missing files with the same folder and extension, the other units probably do so too. The
-// glob is then reported at the end, if it has files here and none of them is sent or written (Review.filesOfOtherUnits).
+// glob is then reported at the end, if it has files here and none of them is sent or written (Review.FilesOfOtherUnits).
 //
 // A file that a unit looked for and then returned is Rewritten, whether or not the folder has it. A result that would replace the
 // user's version of that file then gets a warning.
 //
 // # Mentions
 //
-// A variable, or a glob of which a unit gets only a part, is certain to be missing, and is reported at once. Any other name in a script
-// may be an output (Missing.MayBeOutput). It is reported when no unit is open any more, unless a unit has returned that file. If all units
-// were observed to their end, only the mentioned globs and folders are reported (Review.Unsettled).
+// A variable, or a glob of which a unit gets only a part, is certain to be missing, and is a risk before the upload. Any other name in
+// a script may be an output (Missing.MayBeOutput). It is a risk when no unit is open any more, unless a unit has returned that file, or all
+// units were observed to their end and none looked for it (Review.Unsettled).
+//
+// # Reports
+//
+// A step of a pipeline may fail for lack of a file, and the unit still succeed. ReportedMissing finds such files in its standard error.
 //
 // # Storage
 //

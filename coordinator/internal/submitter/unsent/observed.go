@@ -147,9 +147,9 @@ func PatternsOf(files []string) map[string]bool {
 	return patterns
 }
 
-// filesOfOtherUnits returns the globs under which several lookups have failed, and of which files are here but none is sent or written.
+// FilesOfOtherUnits returns the globs under which several lookups have failed, and of which files are here but none is sent or written.
 // The units that were not observed probably look for those.
-func (r *Review) filesOfOtherUnits() (found []Missing) {
+func (r *Review) FilesOfOtherUnits() (found []Missing) {
 	if r.SentPatterns == nil {
 		return nil
 	}

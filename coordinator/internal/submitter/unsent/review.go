@@ -22,6 +22,14 @@ type Review struct {
 	Described []string
 	// SentPatterns is the result of PatternsOf for the job's files, or nil if they are not known.
 	SentPatterns map[string]bool
+	// SharedPatterns is the same for the files of every unit. SentOutput is one of those files that is known to be an output of
+	// this job. Only a job with a combine step has them.
+	SharedPatterns map[string]bool
+	SentOutput     string
+	// SentFolders has the folders that units get, with or without files.
+	SentFolders map[string]bool
+	// Accepted has the names of the risks that the user has accepted for the job.
+	Accepted []string
 	// StdinBlocks is the result of manifest.Spec.StdinBlocks.
 	StdinBlocks string
 	// Marks and Folders are those of results.CollectOptions.
@@ -89,6 +97,12 @@ func (r *Review) Rewritten() (names []string) {
 func (r *Review) Continue(earlier *Review) {
 	r.Add("", "", slices.Collect(maps.Keys(earlier.Written)))
 	maps.Copy(r.Observations, earlier.Observations)
+	r.Accept(earlier.Accepted)
+}
+
+// Accept adds names to Accepted.
+func (r *Review) Accept(names []string) {
+	r.Accepted = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Accepted, names))))
 }
 
 // Observed compares all observations with the folder again. It also returns the number of subjects that were observed throughout.
@@ -104,22 +118,22 @@ func (r *Review) Observed(hasAll bool) (found []Missing, complete uint64) {
 	return found, complete
 }
 
-// Unsettled returns the mentions that no result has shown to be outputs, and the files that unobserved units probably lacked. If all
-// units were observed, only globs and folders remain, because an observation does not show the pattern of a listing.
-func (r *Review) Unsettled(allObserved bool) []Missing {
-	if !allObserved {
-		return slices.Concat(r.Mentioned, r.filesOfOtherUnits())
-	}
+// Unsettled returns the mentions that no result has shown to be outputs. If all units were observed, a file remains only if they have
+// looked for it. Globs and folders always remain, because an observation does not show the pattern of a listing.
+func (r *Review) Unsettled(allObserved bool, observed ...Missing) []Missing {
 	return slices.DeleteFunc(slices.Clone(r.Mentioned), func(m Missing) bool {
 		info, err := os.Stat(filepath.Join(r.Dir, filepath.FromSlash(m.MayBeOutput)))
-		return err == nil && !info.IsDir()
+		isObserved := slices.ContainsFunc(observed, func(o Missing) bool { return matches(o.Name, m.MayBeOutput) })
+		return allObserved && !isObserved && err == nil && !info.IsDir()
 	})
 }
 
 // Lacking describes the files that a job's units lacked, or may have lacked.
 type Lacking struct {
-	// Observed has the files that units looked for, and Mentioned those that only the text of a script names.
-	Observed, Mentioned []Missing
+	// Observed has the files that trial runs looked for, and Similar those that the other units probably did.
+	Observed, Similar []Missing
+	// Mentioned has the files that a script names, and that are no outputs.
+	Mentioned []Missing
 	// Untested has the files that a script mentions, if no unit has succeeded. The units may need them once they get further.
 	Untested []Missing
 	// Offered is that of Review.

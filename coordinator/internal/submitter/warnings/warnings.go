@@ -1,4 +1,4 @@
-// Package warnings has the warnings about a job's results that are accepted, but may be incomplete. gridctl, the Go client and the
+// Package warnings describes the risks and notes in the messages of a job's units. gridctl, the Go client and the
 // Python package all get their texts from here; only the remedies depend on the Caller. Package results finds the evidence in the
 // units' standard error, and package unsent covers the files that units lacked.
 package warnings
@@ -29,11 +29,13 @@ const (
 type Job struct {
 	Caller Caller
 	Reuses bool
+	// Subject is optional. It names a single run, such as the combine step, in place of the units.
+	Subject string
 	// RemedyForR is optional. It returns the exact change that gives the job some R packages, or "".
 	RemedyForR func(packages []string) string
 }
 
-// Warning is a warning with its remedy. Of several missing programs or packages, only the last has the remedy, which covers all.
+// Warning is a risk, a note or the cause of a failure, with its remedy. Of several missing programs or packages, only the last has the remedy, which covers all.
 type Warning struct {
 	notice.Notice
 	// Topic is equal for the warnings that only repeat each other, such as those of two units about one missing program.
@@ -44,7 +46,7 @@ type Warning struct {
 func (j Job) OfUnits(n results.Notices, rows *results.Rows) []Warning {
 	all := j.Of(n)
 	if j.Caller == JobFile && n.Omissions.Units+len(n.MissingPrograms) == 0 && allSame(rows) {
-		all = append(all, warningf("same", "all units gave the same result").withHint("units differ only through placeholders such as ${unit} or ${file}"))
+		all = append(all, warningf(notice.SameResults, "same", "all units gave the same result").withHint("units differ only through placeholders such as ${unit} or ${file}"))
 	}
 	return all
 }
@@ -57,16 +59,16 @@ func allSame(rows *results.Rows) bool {
 // Of returns the warnings about the messages of any number of units.
 func (j Job) Of(n results.Notices) (all []Warning) {
 	for _, restart := range n.RestartFiles {
-		all = append(all, warningf("restart_files", "restart_files: %s: %s", j.subject(restart), restart.Message))
+		all = append(all, warningf(notice.Restarted, "restart_files", "restart_files: %s: %s", j.subject(restart), restart.Message))
 	}
-	all = append(all, j.missingPrograms(n.MissingPrograms, j.subject)...)
+	all = append(all, j.missingPrograms(n.MissingPrograms)...)
 	all = append(all, j.missingRPackages(n.MissingRPackages)...)
 	if k := n.Killed; k.Units > 0 {
-		all = append(all, warningf("killed", "%s left background processes that were killed, so results may be incomplete: %s", j.subject(k), k.Message).
-			withHint("make your code wait for them, or stop them before it ends"))
+		all = append(all, warningf(notice.LostProcesses, "killed", "%s left background processes that were killed: %s", j.subject(k), k.Message).
+			withHint("make your code wait for them, or stop them before it ends").of(k))
 	}
 	if r := n.Replaced; r.Units > 0 {
-		all = append(all, warningf("replaced", "%s: %s, so results that depend on random numbers may lack a long run", j.subject(r), r.Message).
+		all = append(all, warningf(notice.Restarted, "replaced", "%s: %s, so results that depend on random numbers may lack a long run", j.subject(r), r.Message).
 			withHint("seed your generator with GRID_SEED, or state a timeout, which prevents most such copies"+j.reuseCaveat("with a timeout")))
 	}
 	if o := n.Omissions; o.Units > 0 {
@@ -75,29 +77,21 @@ func (j Job) Of(n results.Notices) (all []Warning) {
 	return all
 }
 
-// OfRun returns the warnings about a single run, such as that of a combine step, whose standard error the user sees. They leave out
-// the agent's own messages, which are part of that.
-func (j Job) OfRun(subject string, stderr []byte) []Warning {
-	var missing []results.Notice
-	for _, name := range results.MissingPrograms(stderr) {
-		missing = append(missing, results.Notice{Message: name})
-	}
-	return j.missingPrograms(missing, func(results.Notice) string { return subject })
-}
-
 // OfRewritten returns the warning about results.Collected.Rewritten, or the zero value if that is empty.
 func (j Job) OfRewritten(name string) Warning {
 	if name == "" {
 		return Warning{}
 	}
 	remedy := map[Caller]string{JobFile: "add your versions to the inputs", OneLine: "send your versions with --input"}
-	return warningf("overwritten", "a unit looked for %.200q but did not get it, so the results may lack the contents of your earlier files", name).
-		withHint("if your code reads, appends to or skips existing files, " + remedy[j.Caller] + ", and run it again")
+	n := notice.Warningf("a unit looked for %.200q but did not get it, so the results may lack the contents of your earlier files", name)
+	return Warning{n, "overwritten"}.withHint("if your code reads, appends to or skips existing files, " + remedy[j.Caller] + ", and run it again")
 }
 
 // subject names the units that a notice covers.
 func (j Job) subject(n results.Notice) string {
 	switch {
+	case j.Subject != "":
+		return j.Subject
 	case j.Caller == Python:
 		return "calls"
 	case n.Units > 1:
@@ -109,17 +103,17 @@ func (j Job) subject(n results.Notice) string {
 func (j Job) omission(n results.Notice) Warning {
 	const topic, hint = "omitted", "a unit returns the regular files that it writes below its working directory; outputs narrows them"
 	if j.Caller == Python {
-		return warningf(topic, "files of the calls are missing: %s", n.Message)
+		return warningf(notice.LostFiles, topic, "files of the calls are missing: %s", n.Message)
 	} else if n.Units == 1 {
-		return warningf(topic, "files are missing from the result of unit %d: %s", n.FirstUnit, n.Message).withHint(hint)
+		return warningf(notice.LostFiles, topic, "files are missing from the result of %s: %s", j.subject(n), n.Message).withHint(hint)
 	}
-	return warningf(topic, "files are missing from the results of %s, such as unit %d: %s", program.Count(n.Units, "unit"), n.FirstUnit, n.Message).withHint(hint)
+	return warningf(notice.LostFiles, topic, "files are missing from the results of %s, such as unit %d: %s", program.Count(n.Units, "unit"), n.FirstUnit, n.Message).withHint(hint)
 }
 
-func (j Job) missingPrograms(missing []results.Notice, subject func(results.Notice) string) (all []Warning) {
+func (j Job) missingPrograms(missing []results.Notice) (all []Warning) {
 	var known string // a clause about the first program that is a known tool
 	for _, n := range missing {
-		all = append(all, warningf("program "+n.Message, `%s could not find the program "%s", so results may be incomplete`, subject(n), n.Message))
+		all = append(all, warningf(notice.OtherProgram.About(n.Message), "program "+n.Message, `%s could not find the program "%s"`, j.subject(n), n.Message).of(n))
 		if tool, isKnown := tools.Lookup(n.Message); isKnown && known == "" {
 			known = fmt.Sprintf("%s is in the package %s: ", n.Message, tool.Package)
 		}
@@ -160,7 +154,7 @@ func (j Job) missingRPackages(missing []results.Notice) (all []Warning) {
 	}
 	names, packages := []string{}, []string{"r-base"}
 	for _, n := range missing {
-		all = append(all, warningf("R package "+n.Message, "%s could not find the R package %s", j.subject(n), n.Message))
+		all = append(all, warningf(notice.OtherPackage.About(n.Message), "R package "+n.Message, "%s could not find the R package %s", j.subject(n), n.Message).of(n))
 		names, packages = append(names, n.Message), append(packages, rlibrary.CondaName(n.Message))
 	}
 	last := &all[len(all)-1]
@@ -174,8 +168,16 @@ func (j Job) missingRPackages(missing []results.Notice) (all []Warning) {
 }
 
 // warningf replaces control characters, because the arguments come from a PC and callers print the text on a terminal.
-func warningf(topic, format string, args ...any) Warning {
-	return Warning{notice.Warningf("%s", program.Clean(fmt.Sprintf(format, args...))), topic}
+func warningf(sorting notice.Topic, topic, format string, args ...any) Warning {
+	return Warning{sorting.Newf("%s", program.Clean(fmt.Sprintf(format, args...))), topic}
+}
+
+// of makes a risk a plain warning if all its units have failed. It then only explains their failure.
+func (w Warning) of(units results.Notice) Warning {
+	if units.AllFailed {
+		w.Kind, w.Name = notice.Warning, ""
+	}
+	return w
 }
 
 func (w Warning) withHint(hint string) Warning {

@@ -7,6 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 func textOf(all []Warning) string {
@@ -30,7 +31,7 @@ func TestEveryCallerGetsEveryWarning(t *testing.T) {
 		for _, w := range all {
 			topics[w.Topic] = true
 		}
-		for _, want := range append(own, "resumed", "GRID_SEED", "ffmpeg is in the package ffmpeg", "r-base, r-sf", `incomplete: "sort"`, ": a link?[2J") {
+		for _, want := range append(own, "resumed", "GRID_SEED", "ffmpeg is in the package ffmpeg", "r-base, r-sf", `killed: "sort"`, ": a link?[2J") {
 			if text := textOf(all); !strings.Contains(text, want) || len(topics) != 6 {
 				t.Errorf("caller %d: %d topics, want %q in:\n%s", caller, len(topics), want, text)
 			}
@@ -59,8 +60,8 @@ func TestEqualResultsWarnOnlyWithoutAnotherCause(t *testing.T) {
 }
 
 func TestOneHintCoversAllMissingPrograms(t *testing.T) {
-	text := textOf(Job{}.OfRun("the combine step", []byte("sh: 1: a: not found\nsh: 2: gs: not found\n"+jobs.OmissionLine("shown already"))))
-	if strings.Count(text, "warning: the combine step could not") != 2 || strings.Count(text, "\n") != 2 || !strings.Contains(text, "hint: gs is in") {
+	text := textOf(Job{Subject: "the combine step"}.Of(results.NoticesOf(0, ledger.Accepted, []byte("sh: 1: a: not found\nsh: 2: gs: not found\n"))))
+	if strings.Count(text, "risk: the combine step could not") != 2 || strings.Count(text, "\n") != 2 || !strings.Contains(text, "hint: gs is in") {
 		t.Errorf("got:\n%s", text)
 	}
 }
@@ -69,5 +70,28 @@ func TestReplacedRunGetsOneWarning(t *testing.T) {
 	all := Job{Reuses: true}.Of(results.NoticesOf(3, ledger.Accepted, []byte(jobs.CopyLine(jobs.ReplacedRun))))
 	if text := textOf(all); len(all) != 1 || !strings.Contains(text, "unit 3: a copy") || !strings.Contains(text, "--fresh") {
 		t.Errorf("got %q", text)
+	}
+}
+
+func TestOnlyAcceptedUnitsHaveRisks(t *testing.T) {
+	stderr := []byte("sh: 1: ffmpeg: not found\nthere is no package called 'sf'\n" + jobs.CopyLine(jobs.ReplacedRun) +
+		jobs.OmissionLine("a link; "+jobs.KilledProcesses+`"sort"`))
+	risksOf := func(statuses ...ledger.Status) (names []string) {
+		var notices results.Notices
+		for unit, status := range statuses {
+			notices.Add(uint64(unit), status, stderr)
+		}
+		for _, w := range (Job{}).Of(notices) {
+			if w.Kind == notice.Risk {
+				names = append(names, w.Name)
+			}
+		}
+		return names
+	}
+	if got := risksOf(ledger.Failed, ledger.Failed); got != nil {
+		t.Errorf("failed units have the risks %q", got)
+	}
+	if got := strings.Join(risksOf(ledger.Failed, ledger.Accepted), " "); got != "program:ffmpeg package:sf lost:processes lost:files" {
+		t.Errorf("got %q", got)
 	}
 }

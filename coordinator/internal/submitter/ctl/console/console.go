@@ -70,6 +70,11 @@ func (con *Console) Infof(format string, args ...any) { con.Notify(notice.Infof(
 // Warnf prints a warning.
 func (con *Console) Warnf(format string, args ...any) { con.Notify(notice.Warningf(format, args...)) }
 
+// Notef prints a notice on a topic, unless it is empty.
+func (con *Console) Notef(topic notice.Topic, format string, args ...any) {
+	con.Notify(topic.Newf(format, args...))
+}
+
 // Warn prints a warning unless it is empty.
 func (con *Console) Warn(text string) { con.Warnf("%s", text) }
 

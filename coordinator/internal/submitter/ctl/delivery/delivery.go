@@ -23,6 +23,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/coordinator/internal/submitter/verify"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -59,6 +60,7 @@ func newDelivery(con *console.Console, r Request, m *manifest.Manifest) *deliver
 	} else if r.Adviser == nil {
 		r.Adviser = draft.NewAdviser(draft.FileForm, con.Notify)
 	}
+	r.Adviser.Group = m.Group.NameOrEmpty()
 	return &delivery{con: con, Request: r, manifest: m}
 }
 
@@ -126,9 +128,11 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 		}
 	}
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.Combiner, results.UserWritten()
-	if hooks.OnMissing = d.Adviser.WarnOfObserved; d.Draft != nil {
+	if hooks.Adviser = d.Adviser; d.Draft != nil {
 		hooks.Review = d.Draft.Review
 	}
+	remedyForR := func(packages []string) string { return d.Draft.SoftwareRemedy(ctx, packages) }
+	hooks.Warnings = warnings.Job{Caller: d.Adviser.Caller, Reuses: d.manifest.Reuses(), RemedyForR: remedyForR}
 	if replay := d.Options.Replay; replay != nil {
 		replay.backups.Notify = d.con.Notify
 		hooks.Replay, hooks.Backups = replay.writeUnit, &replay.backups
@@ -145,10 +149,18 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	if d.Stage <= deliver.Filling {
 		return d.explainFill(err)
 	}
+	return d.showOutcome(ctx, err)
+}
+
+// showOutcome reports a delivery that has the units' results, and seals the job if that is wanted. err is that of deliver.Run.
+func (d *delivery) showOutcome(ctx context.Context, err error) error {
 	incomplete := d.showUnits(ctx)
-	d.Adviser.WarnOfLacking(d.Lacking, d.manifest.Group.NameOrEmpty())
+	d.Adviser.WarnOfLacking(d.Lacking)
 	d.hintAtUnobserved()
 	needsChange := d.showReview(ctx)
+	if d.Stage == deliver.Withholding {
+		return d.explainRisks(err, incomplete)
+	}
 	if d.Stage == deliver.Verifying || d.Verification != nil {
 		if err := d.showVerification(d.Verification, err); d.Stage == deliver.Verifying {
 			return err
@@ -193,7 +205,9 @@ func (d *delivery) afterRelease(command string) string {
 // showReview prints what the user should know about the units beyond their status. It reports whether the failures need a change of
 // the job.
 func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
-	d.showUnitWarnings(ctx)
+	for _, n := range d.Notes {
+		d.con.Notify(n)
+	}
 	if d.FailuresWithoutOutput > 0 {
 		d.con.Warnf("the output of %s could not be fetched", program.Count(d.FailuresWithoutOutput, "failed unit"))
 		if d.job.Ended() == "" {
@@ -255,7 +269,10 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 		if d.con.IsDocument() {
 			c.Outcome.Stdout = nil
 		}
-		err = errors.Join(err, jobview.PrintOutput(d.con, c.Result, jobview.Streams{}), jobview.ShowRunWarnings(d.con, "the combine step", c.Result))
+		err = errors.Join(err, jobview.PrintOutput(d.con, c.Result, jobview.Streams{}))
+		for _, n := range c.Notes {
+			d.con.Notify(n)
+		}
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.Options.Combine == "" && ctx.Err() == nil:

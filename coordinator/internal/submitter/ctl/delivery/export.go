@@ -53,23 +53,16 @@ func (d *delivery) showExports() {
 }
 
 func showTableChanges(con *console.Console, c results.Changes) {
-	if c.DoubtfulHeader != "" {
-		con.Notify(notice.Warningf("the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader).
-			WithHint("if the output has no header, name its columns with --columns a,b"))
-	}
 	if c.WithoutRows > 0 {
 		con.Infof("%s gave no row", program.Count(c.WithoutRows, "unit"))
 	}
 	if c.Escaped > 0 {
-		con.Warnf("added a leading ' to %s that a spreadsheet would run as a formula", program.Count(c.Escaped, "cell"))
-	}
-	if c.Binary > 0 {
-		con.Warnf("replaced bytes that are not UTF-8 text in %s", program.Count(c.Binary, "cell"))
+		con.Notef(notice.Harmless, "added a leading ' to %s that a spreadsheet would run as a formula", program.Count(c.Escaped, "cell"))
 	}
 	if c.Long > 0 {
-		con.Warnf("a spreadsheet may truncate %s of more than 32,767 characters", program.Count(c.Long, "cell"))
+		con.Notef(notice.Harmless, "a spreadsheet may truncate %s of more than 32,767 characters", program.Count(c.Long, "cell"))
 	}
-	if c.Escaped+c.Binary+c.Long > 0 {
+	if c.Escaped+c.Long > 0 {
 		con.Hint("a .jsonl table has the exact output")
 	}
 }
@@ -86,19 +79,14 @@ func (d *delivery) showCollected(c results.Collected) {
 		d.con.Infof("and %d more", more)
 	}
 	d.con.Notify(warnings.Job{Caller: d.Adviser.Caller}.OfRewritten(c.Rewritten).Notice)
-	if len(c.Repeated) > 0 {
-		d.con.Notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
-			program.Count(len(c.Repeated), "file"), c.Repeated[0]).
-			WithHint("if they append to it, print the data instead"))
-	}
 	if len(c.Undeleted) > 0 {
-		d.con.Warnf("the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", program.Count(len(c.Undeleted), "file"), c.Undeleted[0])
+		d.con.Notef(notice.Harmless, "the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", program.Count(len(c.Undeleted), "file"), c.Undeleted[0])
 	}
 	if c.Unlisted > 0 {
-		d.con.Warnf("the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
+		d.con.Notef(notice.Harmless, "the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
 	}
 	if len(c.Stale) > 0 {
-		d.con.Warnf("%s still has %s from earlier results, such as %.200q", dir, program.Count(len(c.Stale), "file"), c.Stale[0])
+		d.con.Notef(notice.Harmless, "%s still has %s from earlier results, such as %.200q", dir, program.Count(len(c.Stale), "file"), c.Stale[0])
 	}
 }
 

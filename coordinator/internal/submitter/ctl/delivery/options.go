@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -42,6 +43,11 @@ func (o *Options) AddFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.Partial, "partial", false, "combine even if units are missing or failed")
 	f.BoolVar(&o.Replace, "replace", false, "replace another job's results in the folder once these are complete, and let --collect and --table overwrite files")
 	ExportFlags(cmd, &o.Exports)
+}
+
+// AddRiskFlag adds --accept-risk to a command that reads no job.
+func AddRiskFlag(cmd *cobra.Command, names *[]string) {
+	cmd.Flags().StringArrayVar(names, risk.Flag, nil, "deliver the results despite the risk with this `NAME`, such as missing:.env; may be repeated")
 }
 
 // Check reports mistakes before any unit runs or is downloaded.
@@ -176,7 +182,7 @@ func raisedMemory(last *manifest.Manifest, rows *results.Rows) (memory uint64, o
 // andThen separates two commands in a hint.
 const andThen = ", and then: "
 
-// folderArguments returns the flags that another command needs to use the same folder.
+// folderArguments returns the flags that another command needs to use the same folder, and to accept the same risks.
 func (o *Options) folderArguments(j *job.Job) (flags string) {
 	if dir := o.pathFromShell(o.Dir); dir != "" && dir != deliver.DefaultDir(j.Manifest()) {
 		flags = " -d " + wording.QuotePath(dir)
@@ -184,7 +190,7 @@ func (o *Options) folderArguments(j *job.Job) (flags string) {
 	if o.Replace {
 		flags += " --replace"
 	}
-	return flags
+	return flags + risk.Accepted{Names: o.AcceptRisks}.Arguments()
 }
 
 // pathFromShell returns a path of this command as the user's next command must spell it. An empty path stays empty.

@@ -12,11 +12,9 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -202,12 +200,6 @@ func showGroups(con *console.Console, all unitGroups, index string) {
 	if all.unlisted > 0 {
 		con.Infof("and %d more: see %s", all.unlisted, index)
 	}
-}
-
-// showUnitWarnings prints the warnings about the delivered units.
-func (d *delivery) showUnitWarnings(ctx context.Context) {
-	remedy := func(packages []string) string { return d.Draft.SoftwareRemedy(ctx, packages) }
-	jobview.ShowWarnings(d.con, warnings.Job{Caller: d.Adviser.Caller, Reuses: d.manifest.Reuses(), RemedyForR: remedy}.OfUnits(d.Notices, d.Rows))
 }
 
 // hintAtUnobserved is for units that succeed although they lack files. Sending only the named files could leave other results wrong.

@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 // Verify verifies a job without delivering it, and prints the report as data.
@@ -83,9 +84,9 @@ func noteUnverified(con *console.Console, j *job.Job) {
 	switch state := j.Ended(); {
 	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
 	case state != "":
-		con.Warnf("these results may not have been verified, and a job that is %s cannot be", state)
+		con.Notef(notice.Unverified, "these results may not have been verified, and a job that is %s cannot be", state)
 	default:
-		con.Warnf("this command did not verify the results, although the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
+		con.Notef(notice.Unverified, "this command did not verify the results, although the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), j.ID().Short())
 	}
 }

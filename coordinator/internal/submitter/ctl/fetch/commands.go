@@ -19,6 +19,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -62,6 +63,7 @@ func NewResultsCommand(con *console.Console, login *logins.Login) *cobra.Command
 		},
 	}
 	o.AddFlags(cmd)
+	delivery.AddRiskFlag(cmd, &o.AcceptRisks)
 	cmd.Flags().BoolVar(&seal, delivery.SealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
 	cmd.Flags().BoolVar(&verify, "verify", true, "if job.yaml has verify: verify the job with --wait, and before replacing files or sealing it")
 	cmd.Flags().BoolVar(&o.Wait, "wait", false, "wait until the job is done")
@@ -92,7 +94,8 @@ func runResults(ctx context.Context, con *console.Console, login *logins.Login, 
 	} else if err := j.CheckReadable(); err != nil {
 		return err
 	}
-	corrected, err := load.Build(ctx, con, login, load.Source{Source: draft.Source{Path: o.Combine}, Allow: o.Allow}, draft.RunHere)
+	source := load.Source{Source: draft.Source{Path: o.Combine}, Allow: o.Allow, Accepted: risk.Accepted{Names: o.AcceptRisks}}
+	corrected, err := load.Build(ctx, con, login, source, draft.RunHere)
 	if err != nil {
 		return err
 	}
@@ -159,6 +162,7 @@ func NewRetryCommand(con *console.Console, login *logins.Login) *cobra.Command {
 	f.BoolVar(&o.Wait, "wait", false, "follow the job and get its results")
 	f.BoolVar(&seal, delivery.SealFlag, true, "with --wait: seal the job when all its results are here")
 	o.AddFlags(cmd)
+	delivery.AddRiskFlag(cmd, &o.AcceptRisks)
 	return cmd
 }
 

@@ -143,13 +143,3 @@ func ShowWarnings(con *console.Console, all []warnings.Warning) {
 		con.Notify(w.Notice)
 	}
 }
-
-// ShowRunWarnings prints the warnings about a single run on this machine.
-func ShowRunWarnings(con *console.Console, subject string, r *results.Result) error {
-	stderr, err := r.Data().Stderr.Bytes()
-	if err != nil {
-		return fmt.Errorf("read the standard error of %s: %w", subject, err)
-	}
-	ShowWarnings(con, warnings.Job{}.OfRun(subject, stderr))
-	return nil
-}

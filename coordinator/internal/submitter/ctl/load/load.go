@@ -68,7 +68,7 @@ func (s *Source) AddFileFlags(cmd *cobra.Command) {
 func (s *Source) AddContentFlags(cmd *cobra.Command) {
 	cmdline.AllowFlag(cmd, &s.Allow)
 	cmd.Flags().StringArrayVar(&s.Env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
-	cmd.Flags().StringArrayVar(&s.Accepted.Names, risk.Flag, nil, "let the job include this file, variable or glob `NAME` although it looks private; may be repeated")
+	cmd.Flags().StringArrayVar(&s.Accepted.Names, risk.Flag, nil, "go on despite the risk with this `NAME`, such as missing:.env, or a file that looks private; may be repeated")
 	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false prevents that",
 		func(text string) error {
 			send, err := strconv.ParseBool(text)
@@ -123,14 +123,10 @@ func Prepare(ctx context.Context, con *console.Console, login *logins.Login, s S
 			o.Folder.Terminal = offer.NewTerminal(user, con.Stderr)
 		}
 	}
-	o.OnEntries = func(d *draft.Draft) {
-		if purpose == draft.Check {
-			con.EnableDetails()
-		}
-		if purpose != draft.Save {
-			d.NoteMissing()
-		}
+	if purpose == draft.Check {
+		o.OnEntries = con.EnableDetails
 	}
+	o.Ask = func(question string) (bool, error) { return con.AskDespitePipe(ctx, console.Clean(question), false) }
 	return draft.Prepare(ctx, s.Source, o)
 }
 

@@ -29,8 +29,9 @@ import (
 )
 
 type resumeOptions struct {
-	replace bool
-	timeout time.Duration
+	replace     bool
+	acceptRisks []string
+	timeout     time.Duration
 }
 
 // NewCommand returns gridctl resume.
@@ -42,7 +43,7 @@ func NewCommand(con *console.Console, login *logins.Login) *cobra.Command {
 		Long: "resume finishes a parallel or submit --wait that was interrupted on this computer, for example by Ctrl-C or a\n" +
 			"shutdown. It waits for the job, and gives the output, files, table and exit code of that command. The files go\n" +
 			"to the folder in which the command was started. If the current folder's last command has finished after all,\n" +
-			"resume prints its standard output again, for a week.\n\n" +
+			"resume prints its standard output again, for a week. --accept-risk delivers results that a risk has stopped.\n\n" +
 			"If several commands could be meant, resume lists them. gridctl cancel abandons one; for an hour after that,\n" +
 			"resume with the job's ID still delivers the finished units.",
 		Example: "  gridctl resume\n  gridctl resume 841e1e >resumed.txt",
@@ -80,6 +81,7 @@ func NewCommand(con *console.Console, login *logins.Login) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing files, also those that have changed since the submission")
+	delivery.AddRiskFlag(cmd, &o.acceptRisks)
 	cmdline.TimeoutFlag(cmd, &o.timeout)
 	return cmd
 }
@@ -138,6 +140,7 @@ func runResume(ctx context.Context, con *console.Console, login *logins.Login, s
 	if wanted.Replace = wanted.Replace || o.replace; !o.replace {
 		wanted.Protection.Since = claim.Started
 	}
+	wanted.AcceptRisks = slices.Concat(wanted.AcceptRisks, o.acceptRisks)
 	r := delivery.Request{Options: wanted, Claim: claim}
 	if claim.Parallel != nil {
 		r.Options.Replay, r.Adviser = &delivery.Replay{Parallel: *claim.Parallel}, draft.NewAdviser(draft.LineForm, con.Notify)

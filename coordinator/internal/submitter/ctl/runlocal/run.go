@@ -28,7 +28,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/undo"
+	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -189,10 +191,11 @@ func runUnit(ctx context.Context, con *console.Console, j *localJob, pool result
 			return err
 		}
 	}
-	warnOfLacking(con, j, o, r)
-	if err := jobview.ShowRunWarnings(con, fmt.Sprint("unit ", o.unit), r); err != nil {
+	stderr, err := r.Data().Stderr.Bytes()
+	if err != nil {
 		return err
 	}
+	risks := reviewUnit(con, j, o, r, stderr)
 	if often.Stops > 0 {
 		con.Infof("stopped %s, and it resumed from its checkpoint each time", program.Count(often.Stops, "time"))
 	} else if o.interrupt > 0 {
@@ -207,11 +210,7 @@ func runUnit(ctx context.Context, con *console.Console, j *localJob, pool result
 		con.Hint("-d DIR keeps them")
 	}
 	if !r.Failure.Failed() {
-		return nil
-	}
-	stderr, err := r.Data().Stderr.Bytes()
-	if err != nil {
-		return err
+		return risks
 	}
 	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
 	return cmdline.Incomplete(jobs.WithHint(failure, "%s", j.Adviser.FailureHint(draft.ExplainFailure(j.Spec, stderr))))
@@ -239,7 +238,7 @@ func keepUnit(con *console.Console, folder *results.Folder, r *results.Result, o
 		return err
 	}
 	warning, err := folder.RenameWarning()
-	con.Warn(warning)
+	con.Notef(notice.Harmless, "%s", warning)
 	return errors.Join(err, folder.Save())
 }
 
@@ -321,10 +320,31 @@ func (j *localJob) preparation() string {
 	return "compiling " + filepath.Base(j.Staged.Program.Path)
 }
 
+// reviewUnit prints the notes about one unit, and returns the error for its risks. A file that a script only mentions is none here,
+// because another unit may write it.
+func reviewUnit(con *console.Console, j *localJob, o Options, r *results.Result, stderr []byte) error {
+	warnOfLacking(con, j, o, r)
+	var found []notice.Notice
+	for _, w := range (warnings.Job{}).Of(results.NoticesOf(o.unit, r.Status, stderr)) {
+		if found = append(found, w.Notice); w.Kind == notice.Warning { // The user has seen the agent's own notes.
+			con.Notify(w.Notice)
+		}
+	}
+	if advice := draft.ExplainFailure(j.Spec, stderr); advice.Input != "" || advice.Folder != "" {
+		lacked := notice.MissingFile.About(cmp.Or(advice.Input, advice.Folder))
+		found = append(found, lacked.Newf("unit %d has reported a missing file", o.unit).WithHint(j.Adviser.FailureHint(advice)))
+	}
+	open := risk.Accepted{Names: j.Review.Accepted}.Open(found)
+	if len(open) == 0 {
+		return nil
+	}
+	return (&risk.Error{Consequence: "the job would stop", Risks: open}).WithOverride("to accept that, " + o.Source.Accepted.Remedy(open))
+}
+
 // warnOfLacking prints the warnings about the files that one unit lacked.
 func warnOfLacking(con *console.Console, j *localJob, o Options, r *results.Result) {
 	lacking := deliver.ReviewUnit(j.Review, o.unit, r, j.Adviser.WarnOfObserved)
-	switch j.Adviser.WarnOfLacking(lacking, j.manifest.Group.NameOrEmpty()); {
+	switch j.Adviser.WarnOfLacking(lacking); {
 	case lacking.ObservedUnits > 0:
 	case o.fullTrial:
 		con.Notify(notice.Infof("no trial run observed the unit to its end").WithHint("compare its result with a direct run"))

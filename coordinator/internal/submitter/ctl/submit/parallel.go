@@ -31,6 +31,7 @@ import (
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
 )
 
@@ -169,7 +170,7 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 		defer func() { err = errors.Join(err, os.RemoveAll(translated.PackagesDir)) }()
 	}
 	for _, warning := range translated.Warnings {
-		con.Warn(warning)
+		con.Notef(notice.Interpretation, "%s", warning)
 	}
 	if o.save != "" {
 		return saveJob(ctx, con, login, o)

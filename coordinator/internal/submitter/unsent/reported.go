@@ -1,0 +1,106 @@
+package unsent
+
+import (
+	"bytes"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxReportedLines bounds the error messages that are examined for one unit, and maxReportedLine their length in bytes.
+const maxReportedLines, maxReportedLine = 200, 1000
+
+var (
+	// missingFilePhrases are the words in which common languages and tools report a missing file, folder or module. A unit may have a
+	// megabyte of standard error, and a regular expression would be slow.
+	missingFilePhrases = func() (phrases []string) {
+		for _, inability := range []string{"cannot", "can't", "could not", "couldn't", "unable to", "failed to"} {
+			for _, action := range []string{"open", "find", "access", "stat", "create", "read"} {
+				phrases = append(phrases, inability+" "+action)
+			}
+		}
+		return append(phrases, "no such file", "not found", "not exist", "notexist", "non-existent", "nonexistent", "no module named", "can't cd")
+	}()
+	// pathInMessage matches a quoted text or a word.
+	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
+	// failedDeletion matches the messages of a script that cleans up before it starts.
+	failedDeletion = regexp.MustCompile(`^(\S*/)?rm(dir)?: |cannot remove`)
+)
+
+// ReportedMissing returns the files and folders that a unit's standard error reports as missing, and that exist on this machine. Relative
+// paths start at dir. Each reason is the unit's message, which is untrusted. The latest message comes first.
+//
+// A path that does not exist here gives its folder, with the kind Folder. The caller must remove whatever the unit had.
+func ReportedMissing(dir string, stderr []byte) (found []Missing) {
+	for _, line := range slices.Backward(missingFileErrors(stderr)) {
+		for _, name := range pathsIn(line) {
+			if m := locateReported(dir, name); m.Name != "" && !slices.ContainsFunc(found, func(other Missing) bool { return other.Name == m.Name }) {
+				m.Reason = line
+				found = append(found, m)
+			}
+		}
+	}
+	return found
+}
+
+// missingFileErrors returns the last different lines that report a missing file.
+func missingFileErrors(stderr []byte) (lines []string) {
+	lowerCase := string(bytes.ToLower(stderr))
+	phrases := slices.DeleteFunc(slices.Clone(missingFilePhrases), func(phrase string) bool { return !strings.Contains(lowerCase, phrase) })
+	if len(phrases) == 0 {
+		return nil
+	}
+	isSeen := map[string]bool{}
+	for line := range strings.Lines(string(stderr)) {
+		line = strings.TrimSpace(line[:min(len(line), maxReportedLine)])
+		lower := strings.ToLower(line)
+		if !isSeen[line] && slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(lower, phrase) }) && !failedDeletion.MatchString(line) {
+			lines, isSeen[line] = append(lines, line), true
+		}
+	}
+	return lines[max(0, len(lines)-maxReportedLines):]
+}
+
+// pathsIn returns the paths that a message may mean.
+func pathsIn(line string) (paths []string) {
+	for _, match := range pathInMessage.FindAllStringSubmatch(line, -1) {
+		name := path.Clean(strings.TrimPrefix(strings.ReplaceAll(match[1]+match[2], `\`, "/"), "/work/"))
+		if strings.Contains(line, "No module named") && match[1] != "" {
+			name = strings.ReplaceAll(name, ".", "/")
+			paths = append(paths, name+".py")
+		}
+		// A bare word of the message, such as "file", is no path even if the job's folder has one of that name.
+		if match[1] != "" || strings.ContainsAny(match[2], "./") || strings.Contains(line, " "+match[2]+": No such") || strings.HasSuffix(line, "cd to "+match[2]) {
+			paths = append(paths, name)
+		}
+	}
+	return paths
+}
+
+// locateReported returns the thing on this machine that a reported path means, or the zero value. A cleaned path cannot name a server.
+func locateReported(dir, name string) Missing {
+	exists := func(name string) (found, isFolder bool) {
+		if !path.IsAbs(name) {
+			name = filepath.Join(dir, name)
+		}
+		info, err := os.Stat(name)
+		return err == nil, err == nil && info.IsDir()
+	}
+	if providedPath.MatchString(name) {
+		return Missing{}
+	}
+	found, _ := exists(name)
+	_, parentExists := exists(path.Dir(name))
+	switch isLocal := filepath.IsLocal(name); {
+	case found && isLocal:
+		return Missing{Kind: File, Name: name}
+	case found:
+		return Missing{Kind: Outside, Name: name}
+	case parentExists && isLocal && path.Dir(name) != ".":
+		return Missing{Kind: Folder, Name: path.Dir(name)}
+	}
+	return Missing{}
+}
