@@ -199,7 +199,7 @@ func TestPrivateFilesNeedTheOptionAcceptRisks(t *testing.T) {
 	}
 }
 
-func TestDownloadWarnsOfUnsentFiles(t *testing.T) {
+func TestUnsentFilesAreRisks(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("a PC's own commands run only on Linux")
 	}
@@ -220,10 +220,21 @@ func TestDownloadWarnsOfUnsentFiles(t *testing.T) {
 		messages = ""
 	}
 	job := must(grid.Submit(ctx, filepath.Join(dir, "job.yaml")))
-	expect("not sent, which matters if the units read them: rates.csv")
+	expect("not sent, which is a risk unless the units write them: rates.csv")
 	must(job.Wait(ctx))
 	for range 2 {
-		must(job.Download(ctx, filepath.Join(dir, "out")))
-		expect("looked for calib.json, which is here but was not sent", "warning: the units did not have rates.csv")
+		_, err := job.Download(ctx, filepath.Join(dir, "out"))
+		expect("looked for calib.json, which is here but was not sent")
+		if jobs.KindOf(err) != jobs.Denied || !strings.Contains(jobs.HintOf(err), `set Options.AcceptRisks to ["missing:rates.csv"]`) {
+			t.Fatalf("got %v, with the hint %q", err, jobs.HintOf(err))
+		}
+	}
+	if err := job.Results(ctx, func(client.Result) error { return nil }); jobs.KindOf(err) != jobs.Denied {
+		t.Errorf("Results: got %v", err)
+	}
+	accepting := must(client.Open(ctx, client.Options{Login: "login", AcceptRisks: []string{"missing:rates.csv"}}))
+	defer func() { check(accepting.Close()) }()
+	if p := must(must(accepting.Job(ctx, "unsent")).Download(ctx, filepath.Join(dir, "out"))); !p.Complete() {
+		t.Errorf("got %+v", p)
 	}
 }

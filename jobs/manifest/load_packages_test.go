@@ -46,8 +46,8 @@ func TestWarningAboutLoginAmongInputs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(fmt.Sprint(spec.Notes), "e.yml holds a login") != want {
-			t.Errorf("%q: the notes are %q", keys, spec.Notes)
+		if strings.Contains(fmt.Sprint(spec.Notices), "e.yml holds a login") != want {
+			t.Errorf("%q: the notices are %q", keys, spec.Notices)
 		}
 	}
 }

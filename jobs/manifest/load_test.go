@@ -234,7 +234,7 @@ func TestLoadProblems(t *testing.T) {
 		{"retrys: 3", "4:1: retrys: unknown key // did you mean retries?"},
 		{"Timeout: 3s", "4:1: Timeout: unknown key // did you mean timeout?"},
 		{"<<: {}", "4:1: <<: unknown key // known keys are name, command, program, args, env, stdin, inputs, outputs, units, seed, packages, environment, wheels, platforms, cores, memory, " +
-			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures, copies, required_outputs, folders, reuse, verify, compare, group, restart_files, send_folder"},
+			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures, copies, required_outputs, folders, reuse, verify, compare, group, restart_files, send_folder, accept_risks"},
 		{"name: other", "4:1: name: duplicate key, the first is on line 1 // remove one of the two"},
 		{"env: {A: 1, A: 2}", "4:13: env.A: duplicate key, the first is on line 4 // remove one of the two"},
 		{"name: ''", `1:7: name: is "", expected 1 to 64 letters from a to z, digits, dots, dashes and underscores, a letter or digit first`},
@@ -390,7 +390,7 @@ func TestLoadSyntaxProblems(t *testing.T) {
 		{"name: é\xff", "1:8: is no UTF-8 text // save the file as UTF-8"},
 		{strings.Repeat("#", 1<<20+1), " has more than 1 MiB // put what is large into an input file"},
 		{"\"a\\nb\": 1", "1:1: a\ufffdb: unknown key // known keys are name, command, program, args, env, stdin, inputs, outputs, units, seed, packages, environment, wheels, platforms, cores, memory, " +
-			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures, copies, required_outputs, folders, reuse, verify, compare, group, restart_files, send_folder\n1:1: name: missing // write name: my-job\n" +
+			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures, copies, required_outputs, folders, reuse, verify, compare, group, restart_files, send_folder, accept_risks\n1:1: name: missing // write name: my-job\n" +
 			"1:1: program: missing // write command: python my-script.py, or program: my-job.wasm\n1:1: units: missing // write units: 100, or units: {files: data/*.csv}"},
 	}
 	for _, test := range tests {

@@ -18,8 +18,8 @@ var sectionOfKey = map[string]string{
 	"packages": "programs.md#packages", "environment": "programs.md#requirementstxt-and-pyprojecttoml",
 	"wheels": "programs.md#packages-that-are-only-on-pypi", "platforms": "programs.md#platforms",
 	"memory": "#memory-and-time", "timeout": "#memory-and-time", "seed": "#random-numbers", "combine": "#combine",
-	"send_folder": "submit.md#the-rest-of-the-folder",
-	"checkpoint":  "programs.md#checkpoints", "restart_files": "programs.md#restart-files", "max_failures": "submit.md#held-jobs",
+	"send_folder": "submit.md#the-rest-of-the-folder", "accept_risks": "results.md#risks",
+	"checkpoint": "programs.md#checkpoints", "restart_files": "programs.md#restart-files", "max_failures": "submit.md#held-jobs",
 	"reuse": "results.md#reuse", "verify": "results.md#verifying-results", "compare": "results.md#verifying-results",
 	"group": "submit.md#confidential-jobs", "copies": "submit.md#copies",
 }

@@ -82,7 +82,7 @@ func TestHintsNameThePackagesOfKnownSoftware(t *testing.T) {
 		d.must(os.WriteFile("fit.R", []byte("library(yaml)"), 0o600))
 		// A simulated unit's first word is its number.
 		d.must(os.WriteFile("r.yaml", []byte("name: r\ncommand: ['0', sh, -c, Rscript fit.R]\nunits: 1\n"), 0o600))
-		d.expect(exitDone, "gridctl submit r.yaml --wait").mustMention(d.t, "packages: [r-base, r-yaml, r-mass]", "gs is in the package ghostscript")
+		d.expect(exitError, "gridctl submit r.yaml --wait").mustMention(d.t, "packages: [r-base, r-yaml, r-mass]", "gs is in the package ghostscript")
 
 		d.grid.Prepare(func(*executor.Program) error { return executor.ErrNoCommand })
 		d.expect(exitError, "gridctl parallel gmx ::: 1").mustMention(d.t, "hint: add -p gromacs\n")

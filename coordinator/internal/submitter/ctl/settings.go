@@ -81,8 +81,8 @@ func newExitCodesTopic() *cobra.Command {
 	return &cobra.Command{
 		Use:   "exit-codes",
 		Short: "What gridctl's exit codes mean",
-		Long: "  0    done\n" +
-			"  1    an error\n" +
+		Long: "  0    done, and nothing is known to be wrong with the results\n" +
+			"  1    an error, or a risk that is not accepted\n" +
 			"  2    a wrong command line or job.yaml: the same again gives the same error\n" +
 			"  3    the job is incomplete or not verified; existing results were written\n" +
 			"  124  --timeout ended it\n\n" +

@@ -2,6 +2,7 @@ package ctl_test
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"os/exec"
 	"path"
@@ -19,7 +20,8 @@ import (
 )
 
 // TestUnsentFileWarnings runs the jobs of testdata/unsent directly and in real sandboxes. Half of them need a file that is not
-// sent, and a warning should name it. The others are correct, and should get no warning. project.txtar explains the format.
+// sent, and a risk or warning should name it. The others are correct. They should get neither, and should not stop with their folder sent.
+// project.txtar explains the format.
 func TestUnsentFileWarnings(t *testing.T) {
 	const casesOfEachKind, minNamed, maxWarned = 30, 27, 1
 	testenv.Nightly(t)
@@ -32,12 +34,12 @@ func TestUnsentFileWarnings(t *testing.T) {
 			testenv.Missing(t, "%s failed (.ci/run lists Debian's packages): %s", probe, stderr)
 		}
 	}
-	var incomplete, named, correct, warned atomic.Int32
+	var incomplete, named, correct, warned, stopped atomic.Int32
 	t.Run("cases", func(t *testing.T) {
 		for _, c := range readUnsentCases(t, "python", "r", "shell", "awk", "c") {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				warnings := c.run(t)
+				warnings, stops := c.run(t, c.grid)
 				verdict := "correct, no warning"
 				if c.unsent != "" {
 					incomplete.Add(1)
@@ -50,19 +52,29 @@ func TestUnsentFileWarnings(t *testing.T) {
 					warned.Add(1)
 					verdict = "FALSE WARNING"
 				}
-				t.Log(strings.Join(append([]string{c.name + ": " + verdict}, warnings...), "\n"))
+				t.Log(strings.Join(append([]string{fmt.Sprintf("%s: %s, stops: %t", c.name, verdict, stops)}, warnings...), "\n"))
+				if c.unsent != "" {
+					return
+				}
+				if warnings, stops = c.run(t, withFolder.Replace(c.grid)); stops {
+					stopped.Add(1)
+					t.Logf("%s: FALSE ALARM with the folder: %s", c.name, warnings)
+				}
 			})
 		}
 	})
-	t.Logf("named %d of %d unsent paths, warned about %d of %d correct jobs", named.Load(), incomplete.Load(), warned.Load(), correct.Load())
+	t.Logf("named %d of %d unsent paths, warned about %d of %d correct jobs, stopped %d with their folder",
+		named.Load(), incomplete.Load(), warned.Load(), correct.Load(), stopped.Load())
 	// Limiting the misses instead of the hits lets -run select single cases.
 	if incomplete.Load()-named.Load() > casesOfEachKind-minNamed {
 		t.Errorf("at least %d of %d unsent paths must be named", minNamed, casesOfEachKind)
 	}
-	if warned.Load() > maxWarned {
-		t.Errorf("at most %d of %d correct jobs may get a warning", maxWarned, casesOfEachKind)
+	if max(warned.Load(), stopped.Load()) > maxWarned {
+		t.Errorf("at most %d of %d correct jobs may get a warning, or stop", maxWarned, casesOfEachKind)
 	}
 }
+
+var withFolder = strings.NewReplacer("gridctl parallel ", "gridctl parallel --send-folder ", "gridctl run ", "gridctl run --send-folder ")
 
 // unsentCase is a job in its project folder. Most fields are keys of the format that project.txtar describes.
 type unsentCase struct {
@@ -145,8 +157,8 @@ func (c *unsentCase) namesUnsent(warning string) bool {
 	return false
 }
 
-// run runs the job in both ways, checks that the outputs differ only if a path is unsent, and returns gridctl's warnings.
-func (c *unsentCase) run(t *testing.T) (warnings []string) {
+// run runs the job in both ways, checks that the outputs differ only if a path is unsent, and returns gridctl's warnings and risks.
+func (c *unsentCase) run(t *testing.T, script string) (warnings []string, stops bool) {
 	t.Helper()
 	printResults := "for f in " + c.results + `; do echo "== $f"; cat "$f"; done`
 	dir := c.newProject(t)
@@ -157,11 +169,15 @@ func (c *unsentCase) run(t *testing.T) (warnings []string) {
 		dir = c.newProject(t)
 	}
 
-	script := c.grid
 	if strings.HasPrefix(script, "gridctl run ") {
 		script += " >&2; cat *-results/units/*/stdout"
 	}
 	got, stderr, code := runAsAnalyst(t, dir, script)
+	_, risks, stops := strings.Cut(stderr, "the results may be wrong:\n")
+	if stops && code == 1 {
+		risks, _, _ = strings.Cut(risks, "\nhint: ")
+		return append(warningsIn(stderr), strings.Split(risks, "\n")...), true
+	}
 	if wantCode := cmp.Or(c.exit, "0"); strconv.Itoa(code) != wantCode {
 		t.Fatalf("%s: exit code %d, want %s\n%s", c.grid, code, wantCode, stderr)
 	}
@@ -171,6 +187,10 @@ func (c *unsentCase) run(t *testing.T) (warnings []string) {
 	if differs := got != want; want == "" || differs != (c.unsent != "") {
 		t.Fatalf("the outputs differ: %t, but the unsent path is %q\ndirect:\n%s\ngridctl:\n%s\n%s", differs, c.unsent, want, got, stderr)
 	}
+	return warningsIn(stderr), false
+}
+
+func warningsIn(stderr string) (warnings []string) {
 	for line := range strings.Lines(stderr) {
 		// gridctl may repeat its warnings at the end of a run.
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "warning: ") && !slices.Contains(warnings, line) {

@@ -99,9 +99,9 @@ func (r *reviewer) add(subject string, result *results.Result) {
 // addStderr records the missing files that a unit's standard error names, in place of those of an earlier result. err is from reading it.
 func (r *reviewer) addStderr(unit uint64, stderr []byte, err error) {
 	found := unsent.ReportedMissing(r.review.Dir, stderr)
-	found = slices.DeleteFunc(found, func(m unsent.Missing) bool { return r.review.SentFolders[m.Name] })
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	found = slices.DeleteFunc(found, r.review.HadFolder)
 	r.readErr = cmp.Or(r.readErr, err)
 	if delete(r.reported, unit); len(found) > 0 && len(r.reported) < maxReportingUnits {
 		r.reported[unit] = found
@@ -114,12 +114,12 @@ func (r *reviewer) addSaved(sink *collect.Folder) error {
 	if err != nil {
 		return err
 	}
+	names, err := folder.FileNames()
+	r.review.Add("", "", names)
 	for row := range folder.Rows().All() {
 		stderr, err := folder.Stderr(row.Unit)
 		r.addStderr(row.Unit, stderr, err)
 	}
-	names, err := folder.FileNames()
-	r.review.Add("", "", names)
 	return err
 }
 
@@ -197,6 +197,9 @@ func (r *reviewer) finish(report *Report) *unsent.Lacking {
 		}
 	} else if !has(ledger.Accepted) {
 		r.lacking.Untested = slices.DeleteFunc(slices.Clone(r.review.Mentioned), r.isReported)
+	}
+	if report.Combined == nil {
+		r.lacking.Mentioned = slices.DeleteFunc(r.lacking.Mentioned, r.review.IsOfCombine)
 	}
 	r.lacking.Offered = r.review.Offered
 	return &r.lacking

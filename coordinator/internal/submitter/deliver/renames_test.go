@@ -35,7 +35,7 @@ func TestEachDeliveryWarnsOfRenamedFiles(t *testing.T) {
 			p.must(os.Rename(p.path("out/units/000001/out/aux.csv"), p.path("out/units/000001/out/_aux.csv")))
 			p.must(os.WriteFile(p.path("out/units/000001/renamed.json"), []byte(`{"aux.csv": "_aux.csv"}`), 0o600))
 		}
-		want := []string{`warning: renamed result files whose names this system cannot store: "aux.csv" to "_aux.csv"`}
+		want := []string{`note: renamed result files whose names this system cannot store: "aux.csv" to "_aux.csv"`}
 		for _, exports := range []deliver.Exports{{}, {Collect: p.path("files")}, {Collect: p.path("here"), Temporary: true}} {
 			if messages := run(exports); !slices.Equal(messages, want) {
 				p.T.Errorf("%+v: %q", exports, messages)

@@ -1,6 +1,7 @@
 package deliver_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -10,12 +11,12 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/jobs/notice"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs/record"
 )
 
-func TestVisitWarnsOnceOfEqualUnits(t *testing.T) {
-	for stderr, want := range map[string]string{"sh: 1: jq: not found\n": "warning unit unit unit", "": "unit unit unit warning"} {
+func TestVisitEndsWithItsRisksAndNotes(t *testing.T) {
+	for stderr, want := range map[string]string{"sh: 1: jq: not found\n": "unit unit unit program:jq", "sh: 1: bc: not found\n": "unit unit unit", "": "unit unit unit same"} {
 		t.Run(want, func(t *testing.T) {
 			inProject(t, func(p *project) {
 				p.Work(func(gridtest.Unit) gridtest.Result {
@@ -24,12 +25,15 @@ func TestVisitWarnsOnceOfEqualUnits(t *testing.T) {
 				j, err := job.Open(p.T.Context(), p.client, p.Submit(3).ID.String(), job.Options{})
 				p.must(err)
 				var events []string
-				p.hooks.Notify = func(n notice.Notice) { events = append(events, string(n.Kind)) }
 				p.hooks.OnUnit = func(uint64, results.Parameters, *results.Result) error {
 					events = append(events, "unit")
 					return nil
 				}
-				_, err = deliver.Visit(p.T.Context(), deliver.Grid{Job: j}, collect.Delivered, p.hooks)
+				report, err := deliver.Visit(p.T.Context(), deliver.Grid{Job: j}, collect.Delivered, []string{"program:bc"}, p.hooks)
+				if withheld, isRisk := errors.AsType[*risk.Error](err); isRisk {
+					events, err = append(events, risk.Names(withheld.Risks)...), nil
+				}
+				events = append(events, risk.Names(report.Notes)...)
 				if got := strings.Join(events, " "); got != want || err != nil {
 					t.Errorf("with %q: got %q, %v", stderr, got, err)
 				}

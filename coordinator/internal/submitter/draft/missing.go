@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
@@ -68,25 +67,12 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
 		}
 	}
+	if m.Combine != nil {
+		reviewCombine(s, review, &j)
+	}
 	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
-	if d.Review = review; m.Combine != nil {
-		review.SharedPatterns, review.SentOutput = unsent.PatternsOf(s.Inputs), sentOutput(s, review.Marks, j.Scripts)
-	}
+	d.Review = review
 	return unsent.Find(j, unsent.CurrentEnvironment()), nil
-}
-
-// sentOutput returns the value for unsent.Review.SentOutput: an input that the job names as an output, that its combine step reads from the
-// units, or that gridctl has delivered for a job with one of these marks.
-func sentOutput(s *manifest.Spec, marks []string, scripts []unsent.Script) string {
-	outputs := unsent.CombinedFiles(append(slices.Clone(scripts), unsent.Script{Text: manifest.JoinWords(s.Job.Combine.Args)}))
-	outputs = append(outputs, slices.DeleteFunc(slices.Clone(s.Job.Outputs), func(entry string) bool { return strings.Trim(entry, "./*") == "" })...)
-	delivered := results.UserWritten().Outputs(s.Dir)
-	for _, name := range s.Inputs {
-		if matchesAnyEntry(outputs, name) || slices.ContainsFunc(delivered.Of(name).Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {
-			return name
-		}
-	}
-	return ""
 }
 
 func readHead(path string) (string, error) {

@@ -11,11 +11,11 @@ import (
 // holdRisks returns a notify that keeps the risks for checkRisks, and passes the other notices on.
 func (d *Draft) holdRisks(notify func(notice.Notice)) func(notice.Notice) {
 	return func(n notice.Notice) {
-		if n.Kind != notice.Risk {
+		if n.Kind == notice.Risk {
+			d.risks = append(d.risks, n)
+		} else if n.Text != "" {
 			notify(n)
-			return
 		}
-		d.risks = append(d.risks, n)
 	}
 }
 

@@ -52,12 +52,12 @@ func planOf(t *testing.T, line string, o Options) *plan.Plan {
 	return planFor(t, d.Spec)
 }
 
-// draftOf prepares a job without solving packages. It also returns all warnings.
+// draftOf prepares a job without solving packages. It also returns all warnings and notes.
 func draftOf(t *testing.T, j *Job) (_ *draft.Draft, warnings []string) {
 	t.Helper()
 	warnings = slices.Clone(j.Warnings)
 	notify := func(n notice.Notice) {
-		if n.Kind == notice.Warning && n.Text != "" && !strings.Contains(n.Text, "may be private") {
+		if (n.Kind == notice.Warning || n.Kind == notice.Note) && n.Text != "" && !strings.HasPrefix(n.Text, "not sent, ") && !strings.Contains(n.Text, "may be private") {
 			warnings = append(warnings, n.Text)
 		}
 	}

@@ -87,7 +87,7 @@ func TestNoticesCountMissingPrograms(t *testing.T) {
 	for unit, stderr := range []string{"", python + strings.Repeat("log\n", maxStderrTail), many, python + python} {
 		put(t, f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Stderr: []byte(stderr)}})
 	}
-	want := []Notice{{2, 1, "python"}, {1, 2, "a"}, {1, 2, "b"}, {1, 2, "c"}, {1, 2, "d"}}
+	want := []Notice{{2, 1, "python", false}, {1, 2, "a", false}, {1, 2, "b", false}, {1, 2, "c", false}, {1, 2, "d", false}}
 	if got, err := f.Notices(); !slices.Equal(got.MissingPrograms, want) || err != nil {
 		t.Errorf("the folder has %+v, %v", got, err)
 	}

@@ -21,7 +21,7 @@ func TestNotices(t *testing.T) {
 		put(t, f, uint64(unit), Result{Status: status, Outcome: record.Outcome{Stderr: []byte(stderr)}})
 	}
 	put(t, f, 3, Result{Status: ledger.Accepted})
-	want := Notices{Omissions: Notice{2, 1, "file 1"}, Killed: Notice{2, 0, "sort"}, RestartFiles: []Notice{{1, 0, "failed"}, {2, 1, "accepted"}}}
+	want := Notices{Omissions: Notice{2, 1, "file 1", false}, Killed: Notice{2, 0, "sort", false}, RestartFiles: []Notice{{1, 0, "failed", true}, {2, 1, "accepted", false}}}
 	if got, err := f.Notices(); !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -26,6 +26,19 @@ func TestCovers(t *testing.T) {
 		{"private_schools_*.csv", "passwords.csv", false},
 		{"data/*.csv", "data/private/a.csv", false},
 		{"**", "id_rsa", false},
+		{"missing:.env", "missing:.env", true},
+		{"missing:./logs/", "missing:logs/*.log", true},
+		{"missing:logs/*.log", "missing:logs/a.log", true},
+		{"missing:*", "missing:data/*.csv", true},
+		{"missing:*", "missing:.", true},
+		{"missing:out/${n}.txt", "missing:out/${n}.txt", true},
+		{"missing:log", "missing:logs/a.log", false},
+		{"missing:.", "missing:.env", false},
+		{"missing:*", "unset:RATE", false},
+		{"missing:.env", ".env", false},
+		{"missing:*", ".env", false},
+		{".env", "missing:.env", false},
+		{"*.env", "missing:a.env", false},
 	} {
 		if got := (Accepted{Names: []string{c.accepted}}).Covers(c.name); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
@@ -67,6 +80,22 @@ func TestRemedy(t *testing.T) {
 	} {
 		if got := (Accepted{Names: []string{"old"}, Option: c.option}).Remedy(c.risks); got != c.want {
 			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}
+
+func TestTheOverrideOfAnErrorAcceptsAllItsRisks(t *testing.T) {
+	for _, count := range []int{1, maxRemedyNames, 500} {
+		risks := []notice.Notice{notice.LostFiles.Newf("a link\x1b[2J").WithHint("copy it")}
+		for i := range count {
+			risks = append(risks, notice.MissingFile.About(fmt.Sprintf("d/[%d] *.csv", i)).Newf("file %d", i).WithHint("send them"))
+		}
+		err, names := (&Error{Consequence: "it stops", Risks: risks}).WithOverride("accept them"), Overrides(risks)
+		if open := (Accepted{Names: names}).Open(risks); len(open) > 0 || len(names) > maxRemedyNames {
+			t.Errorf("%d risks: %q leaves %d open", count, names, len(open))
+		}
+		if text := err.Error(); strings.Count(text, "\n") > maxRemedyNames+1 || strings.Contains(text, "\x1b") || jobs.HintOf(err) != "copy it\nsend them\naccept them" {
+			t.Errorf("%d risks: %s\n%s", count, text, jobs.HintOf(err))
 		}
 	}
 }

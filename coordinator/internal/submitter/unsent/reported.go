@@ -1,7 +1,6 @@
 package unsent
 
 import (
-	"bytes"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,16 +13,11 @@ import (
 const maxReportedLines, maxReportedLine = 200, 1000
 
 var (
-	// missingFilePhrases are the words in which common languages and tools report a missing file, folder or module. A unit may have a
-	// megabyte of standard error, and a regular expression would be slow.
-	missingFilePhrases = func() (phrases []string) {
-		for _, inability := range []string{"cannot", "can't", "could not", "couldn't", "unable to", "failed to"} {
-			for _, action := range []string{"open", "find", "access", "stat", "create", "read"} {
-				phrases = append(phrases, inability+" "+action)
-			}
-		}
-		return append(phrases, "no such file", "not found", "not exist", "notexist", "non-existent", "nonexistent", "no module named", "can't cd")
-	}()
+	// missingFileError matches the words in which common languages and tools report a missing file, folder or module.
+	missingFileError = regexp.MustCompile(`no such file|not found|not ?exist|non-?existent|no module named|` +
+		`(cannot|can't|could not|couldn't|unable to|failed to) (open|find|access|stat|create|read|cd)`)
+	// Each match has one of errorWords. They are much faster to find, and a unit may have a megabyte of standard error.
+	errorWords = []string{"such file", "found", "exist", "module named", "cannot", "could not", "'t ", "unable to", "failed to"}
 	// pathInMessage matches a quoted text or a word.
 	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
 	// failedDeletion matches the messages of a script that cleans up before it starts.
@@ -48,16 +42,17 @@ func ReportedMissing(dir string, stderr []byte) (found []Missing) {
 
 // missingFileErrors returns the last different lines that report a missing file.
 func missingFileErrors(stderr []byte) (lines []string) {
-	lowerCase := string(bytes.ToLower(stderr))
-	phrases := slices.DeleteFunc(slices.Clone(missingFilePhrases), func(phrase string) bool { return !strings.Contains(lowerCase, phrase) })
-	if len(phrases) == 0 {
+	lowerCase := strings.ToLower(string(stderr))
+	words := slices.DeleteFunc(slices.Clone(errorWords), func(word string) bool { return !strings.Contains(lowerCase, word) })
+	if len(words) == 0 {
 		return nil
 	}
 	isSeen := map[string]bool{}
 	for line := range strings.Lines(string(stderr)) {
 		line = strings.TrimSpace(line[:min(len(line), maxReportedLine)])
 		lower := strings.ToLower(line)
-		if !isSeen[line] && slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(lower, phrase) }) && !failedDeletion.MatchString(line) {
+		hasWord := slices.ContainsFunc(words, func(word string) bool { return strings.Contains(lower, word) })
+		if hasWord && !isSeen[line] && missingFileError.MatchString(lower) && !failedDeletion.MatchString(line) {
 			lines, isSeen[line] = append(lines, line), true
 		}
 	}
@@ -103,4 +98,9 @@ func locateReported(dir, name string) Missing {
 		return Missing{Kind: Folder, Name: path.Dir(name)}
 	}
 	return Missing{}
+}
+
+// HadFolder reports whether a result of ReportedMissing is a folder that the units get, or that one has created after a first attempt.
+func (r *Review) HadFolder(m Missing) bool {
+	return r.SentFolders[m.Name] || m.Kind == Folder && slices.ContainsFunc(pathsIn(m.Reason), func(name string) bool { return r.Written[name] })
 }

@@ -26,6 +26,8 @@ type Review struct {
 	// this job. Only a job with a combine step has them.
 	SharedPatterns map[string]bool
 	SentOutput     string
+	// CombineScript is the script that only the combine step runs, or "".
+	CombineScript string
 	// SentFolders has the folders that units get, with or without files.
 	SentFolders map[string]bool
 	// Accepted has the names of the risks that the user has accepted for the job.

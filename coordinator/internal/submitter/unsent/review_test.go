@@ -112,8 +112,8 @@ func TestFilesOfUnobservedUnits(t *testing.T) {
 		o := jobs.Observation{Missing: []string{"cal/" + n + ".txt", "sent/" + n + ".txt", "out/" + n + ".txt", "none/" + n + ".txt", "conf/a.ini", "fix_" + n + ".json"}}
 		r.Add(n, o.Encode(), []string{"out/" + n + ".txt"})
 	}
-	if got := describe(r.Unsettled(false)); got != "cal/*.txt: observed units looked for files such as cal/0.txt" || len(r.Unsettled(true)) > 0 {
-		t.Errorf("got %q, and with all units observed %v", got, r.Unsettled(true))
+	if got := describe(r.FilesOfOtherUnits()); got != "cal/*.txt: observed units looked for files such as cal/0.txt" {
+		t.Errorf("got %q", got)
 	}
 }
 

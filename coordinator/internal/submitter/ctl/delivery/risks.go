@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs/notice"
 )
@@ -33,9 +32,6 @@ func (d *delivery) explainRisks(err, incomplete error) error {
 	if !d.Options.Temporary && !d.Options.NoFolder && !d.Options.Replace && slices.ContainsFunc(withheld.Risks, needsRerun) {
 		override = "after a repair, run the job again with --replace, because " + d.Dir + " has these results\n" + override
 	}
-	if err = withheld.WithOverride(override); incomplete != nil {
-		d.con.ReportError(incomplete)
-		return cmdline.Incomplete(err)
-	}
-	return err
+	d.con.ReportError(incomplete) // Its exit code would claim that the existing results were delivered.
+	return withheld.WithOverride(override)
 }

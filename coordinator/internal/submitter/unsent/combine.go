@@ -31,3 +31,8 @@ func (r *Review) EarlierOutput() (name string) {
 	}
 	return name
 }
+
+// IsOfCombine reports whether only the combine step mentions a thing.
+func (r *Review) IsOfCombine(m Missing) bool {
+	return r.CombineScript != "" && m.Reason == mention{script: r.CombineScript}.reason()
+}
