@@ -101,7 +101,7 @@ func (j Job) subject(n results.Notice) string {
 }
 
 func (j Job) omission(n results.Notice) Warning {
-	const topic, hint = "omitted", "a unit returns the regular files that it writes below its working directory; outputs narrows them"
+	const topic, hint = "omitted", "write regular files by relative paths, or select the results with outputs in a job.yaml"
 	if j.Caller == Python {
 		return warningf(notice.LostFiles, topic, "files of the calls are missing: %s", n.Message)
 	} else if n.Units == 1 {
