@@ -84,20 +84,22 @@ type unsentCase struct {
 	unsent, setup, direct, grid, results, exit, folder string
 }
 
+func readUnsentArchive(t *testing.T, name string) []txtar.File {
+	t.Helper()
+	archive, err := txtar.ParseFile(filepath.Join("testdata", "unsent", name+".txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return archive.Files
+}
+
 func readUnsentCases(t *testing.T, languages ...string) (cases []*unsentCase) {
 	t.Helper()
-	read := func(name string) []txtar.File {
-		archive, err := txtar.ParseFile(filepath.Join("testdata", "unsent", name+".txtar"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return archive.Files
-	}
-	common := read("project")
+	common := readUnsentArchive(t, "project")
 	for _, language := range languages {
 		var c *unsentCase
 		incomplete, correct := 0, 0
-		for _, file := range read(language) {
+		for _, file := range readUnsentArchive(t, language) {
 			name, startsCase := strings.CutPrefix(file.Name, "case ")
 			if !startsCase {
 				c.add(file)

@@ -168,7 +168,7 @@ func (p *project) coversPassword(name string) (found bool) {
 }
 
 // providedPath matches the places that a unit has itself, and computed paths that may be anywhere.
-var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|out|work|checkpoint)(/|$)|^/dev/(fd/)?[^/]*$|^/(tmp|var|home|mnt|opt|run)/?$|^[./]*$|^/(tmp/)?\*`)
+var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|out|work|checkpoint)(/|$)|^/dev/(fd/)?[^/]*$|^(/(tmp|var|var/tmp|dev/shm|home|mnt|opt|run)|~/\.cache)/?$|^[./]*$|^/(tmp/)?\*`)
 
 // checkOutside adds a mentioned path that exists outside the job's folder.
 func (f *finder) checkOutside(m mention) {
