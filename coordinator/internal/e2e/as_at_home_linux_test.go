@@ -88,5 +88,6 @@ func TestBackgroundProcessesFinishOrGiveAWarning(t *testing.T) {
 	if out.stdout != "1\n2\n" || strings.Contains(out.stderr, "warning: ") {
 		t.Errorf("got %q\n%s", out.stdout, out.stderr)
 	}
-	g.runScript(0, "gridctl submit job.yaml --wait --table t.csv").says(t, `warning: unit 0 left background processes that were killed`, `"sleep"`)
+	g.runScript(1, "gridctl submit job.yaml --wait --table t.csv").says(t, `  unit 0 left background processes that were killed: "sleep"`)
+	g.runScript(0, "test ! -e t.csv && gridctl resume --accept-risk lost:processes && test -s t.csv")
 }

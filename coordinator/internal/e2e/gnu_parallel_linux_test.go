@@ -126,7 +126,7 @@ func TestParallelEqualsGNUParallel(t *testing.T) {
 		}
 		home := newParallelProject(t, line)
 		want, _, wantOK := runBash(t, home, `parallel() { command parallel --plain --keep-order "$@"; }; `+line)
-		if got, want := stdout+listTree(t, dir), want+listTree(t, home); got != want || ok != wantOK || strings.Contains(stderr, "warning: "+warning) != mustWarn {
+		if got, want := stdout+listTree(t, dir), want+listTree(t, home); got != want || ok != wantOK || strings.Contains(stderr, "note: "+warning) != mustWarn {
 			t.Errorf("%s\nsuccess %t, want %t\n%s\ngot:\n%s\nwant:\n%s", line, ok, wantOK, stderr, got, want)
 		}
 	}

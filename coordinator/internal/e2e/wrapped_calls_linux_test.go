@@ -56,8 +56,8 @@ func wrappedCalls() []wrappedCall {
 			direct: "./tool -deffnm a; ./tool -deffnm b", stdout: "first\nsecond\n",
 		},
 		{
-			name: "missing program", onGrid: "gridctl parallel sh lacking.sh ::: 3", direct: "sh lacking.sh 3", stdout: "finished\n",
-			warning: `warning: unit 0 could not find the program "absent-solver"`,
+			name: "missing program", onGrid: "gridctl parallel sh lacking.sh ::: 3 || gridctl resume --accept-risk program:absent-solver", direct: "sh lacking.sh 3", stdout: "finished\n",
+			warning: `  unit 0 could not find the program "absent-solver"`,
 		},
 	}
 }
