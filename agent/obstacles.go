@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/region"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -66,6 +67,8 @@ func (a *Agent) mainObstacle(id jobs.JobID, o worker.Obstacles) gridv1.Obstacle 
 		return gridv1.Obstacle_OBSTACLE_UNKNOWN_JOB
 	case errors.Is(o.Fault, executor.ErrNoCommand):
 		return gridv1.Obstacle_OBSTACLE_COMMAND
+	case errors.Is(o.Fault, region.ErrMissing):
+		return gridv1.Obstacle_OBSTACLE_REGION
 	case errors.Is(o.Fault, executor.ErrNoScripts):
 		return gridv1.Obstacle_OBSTACLE_SCRIPTS
 	case o.Stewards:

@@ -17,6 +17,7 @@ import (
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/region"
 )
 
 // parallelFetches hides the round trips and disk syncs of many small files.
@@ -115,7 +116,20 @@ func Combine(ctx context.Context, environments Environments, p *plan.Plan, fetch
 	if err != nil {
 		return nil, nil, err
 	}
-	return j.Program, &executor.Unit{Args: c.Args, Seed: p.Identity, Observe: !p.Manifest.Unobserved}, nil
+	env := slices.DeleteFunc(slices.Concat(p.Manifest.Region, p.Manifest.Env), func(v manifest.EnvVar) bool {
+		return !c.Native || !region.IsVariable(v.Name) || strings.Contains(v.Value, "${")
+	})
+	return j.Program, &executor.Unit{Args: c.Args, Env: j.localEnv(env), Seed: p.Identity, Observe: !p.Manifest.Unobserved}, nil
+}
+
+// localEnv changes TZ in a native unit's variables to the form that this system understands.
+func (j *Job) localEnv(env []manifest.EnvVar) []manifest.EnvVar {
+	for i, v := range env {
+		if v.Name == "TZ" && j.Program.Runtime == executor.RuntimeNative {
+			env[i].Value = region.UnitZone(v.Value)
+		}
+	}
+	return env
 }
 
 // CheckPlatform returns an error unless the job's native commands are meant for this machine's platform.
@@ -129,6 +143,9 @@ func CheckPlatform(m *manifest.Manifest) error {
 func (j *Job) loadNative(ctx context.Context, command string) error {
 	m := j.Plan.Manifest
 	if err := CheckPlatform(m); err != nil {
+		return err
+	}
+	if err := m.Needs().Check(); err != nil {
 		return err
 	}
 	digest, err := m.Digest()
@@ -172,7 +189,7 @@ func (j *Job) Unit(ctx context.Context, n uint64, wrap func(fetch Fetch) Fetch) 
 	}
 	m := j.Plan.Manifest
 	u := &executor.Unit{
-		Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
+		Args: planned.Args, Env: j.localEnv(planned.Env), Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
 		Observe: m.Observes(n),
 	}
 	if n == 0 {

@@ -116,6 +116,9 @@ func (m *Manifest) checkWhat() string {
 }
 
 func (m *Manifest) checkEnv() string {
+	if slices.ContainsFunc(m.Region, func(v EnvVar) bool { return !validEnvName(v.Name) || !validText(v.Value) }) {
+		return "region: expected names without = and UTF-8 text without NUL"
+	}
 	for i, v := range m.Env {
 		if !validEnvName(v.Name) || !validText(v.Value) {
 			return "env: expected names without = and UTF-8 text without NUL"

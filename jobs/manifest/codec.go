@@ -131,9 +131,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 	if r := m.Rerun; r != nil {
 		p.Rerun = &gridv1.Rerun{Of: r.Of[:], Total: r.Total, Units: r.Units}
 	}
-	for _, v := range m.Env {
-		p.Env = append(p.Env, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
-	}
+	p.Env, p.Region = envToProto(m.Env), envToProto(m.Region)
 	if m.Combine != nil {
 		p.Combine = &gridv1.Combine{Program: blobToProto(m.Combine.Program), Args: m.Combine.Args, Native: m.Combine.Native}
 	}
@@ -183,9 +181,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: memory: too large")
 	}
 	m.Memory += p.GetExtraMemoryBytes()
-	for _, v := range p.GetEnv() {
-		m.Env = append(m.Env, EnvVar{Name: v.GetName(), Value: v.GetValue()})
-	}
+	m.Env, m.Region = envFromProto(p.GetEnv()), envFromProto(p.GetRegion())
 	// Checked here, before the multiplication can overflow.
 	if ms := p.GetTimeoutMs(); ms < 1 || ms > MaxTimeout.Milliseconds() {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: timeout of %d ms, expected 1 ms to %s", ms, MaxTimeout)
@@ -226,6 +222,20 @@ func (m *Manifest) blobsFromProto(p *gridv1.Manifest) error {
 		return jobs.Errorf(jobs.Invalid, "manifest: inputs: %w", err)
 	}
 	return nil
+}
+
+func envToProto(env []EnvVar) (list []*gridv1.EnvVar) {
+	for _, v := range env {
+		list = append(list, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
+	}
+	return list
+}
+
+func envFromProto(list []*gridv1.EnvVar) (env []EnvVar) {
+	for _, v := range list {
+		env = append(env, EnvVar{Name: v.GetName(), Value: v.GetValue()})
+	}
+	return env
 }
 
 func blobToProto(b jobs.Blob) *gridv1.Blob {

@@ -20,6 +20,7 @@ const (
 	featureConfidential    = "confidential" // see Group
 	featureCompanions      = "companions"   // see Input.CompanionOf
 	featureRestartFiles    = "restart-files"
+	featureRegion          = "region" // see Manifest.Region and Manifest.Needs
 
 	// Only stored jobs name these. An unknown name would make such a job unsupported, and change its seeds.
 	featureRedirect      = "redirect"
@@ -51,6 +52,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureConfidential:    m.Group != nil,
 		featureCompanions:      slices.ContainsFunc(inputs, func(in Input) bool { return in.CompanionOf != "" }),
 		featureRestartFiles:    len(m.RestartFiles) > 0,
+		featureRegion:          m.dependsOnRegion(),
 	}
 }
 

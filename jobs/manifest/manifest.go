@@ -83,6 +83,8 @@ type Manifest struct {
 	Nonce uint64
 	// NoMail is set if a program reads the results through gridctl serve, so that its user has no command to type.
 	NoMail bool
+	// Region has the submitter's time zone and locale, as variables that Env overrides. It is not part of Identity.
+	Region []EnvVar
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

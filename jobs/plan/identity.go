@@ -40,6 +40,9 @@ func (c *Contents) identity() (jobs.Digest, error) {
 	id, err := m.Identity()
 	if m.Reuses() { // A program may behave differently with them, so they must change its key.
 		id = jobs.DigestOf(fmt.Appendf(id[:], "%d\x00%s", m.UnitCores(), strings.Join(m.Folders, "\x00")))
+		for _, v := range m.Region {
+			id = jobs.DigestOf(fmt.Appendf(id[:], "%s=%s", v.Name, v.Value))
+		}
 	}
 	return id, err
 }

@@ -89,6 +89,9 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	}
 	p.seed(u, m.First+n)
 	p.addCompanions(u, own)
+	for _, v := range m.Region {
+		u.setDefault(v.Name, v.Value)
+	}
 	return u, nil
 }
 

@@ -9,12 +9,13 @@ import (
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/region"
 )
 
 const (
 	// faultBackoff is how long an agent requests no units of a job after a fault of its own. Wake-ups do not shorten it.
 	faultBackoff = 30 * time.Second
-	// missingCommandBackoff applies if the job's command is not installed. Checking again takes a lease away from other agents.
+	// missingCommandBackoff applies if the PC lacks the job's command, zone or locale. Checking again takes a lease from other agents.
 	missingCommandBackoff = 2 * time.Minute
 	// noScriptsBackoff applies if the job's packages need a script that the sandbox cannot run. Checking again unpacks them all.
 	noScriptsBackoff = 6 * time.Hour
@@ -47,9 +48,9 @@ func countsAsFailedTrial(err error) bool {
 	return jobs.KindOf(err) != jobs.Exhausted && !errors.Is(err, executor.ErrSource) && !isMissingSoftware(err)
 }
 
-// isMissingSoftware reports whether the machine works, but lacks a command or a shell that one job needs.
+// isMissingSoftware reports whether the machine works, but lacks a command, shell, time zone or locale that one job needs.
 func isMissingSoftware(err error) bool {
-	return errors.Is(err, executor.ErrNoCommand) || errors.Is(err, executor.ErrNoScripts)
+	return errors.Is(err, executor.ErrNoCommand) || errors.Is(err, executor.ErrNoScripts) || errors.Is(err, region.ErrMissing)
 }
 
 // jobBackoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
@@ -73,7 +74,7 @@ func (b *jobBackoff) begin(f fault, now time.Time) {
 	case f.isDiskFull():
 		delay = backoff.Doubling{First: faultBackoff, Max: maxDiskBackoff}.After(b.diskFaults)
 		b.diskFaults++
-	case errors.Is(f.err, executor.ErrNoCommand):
+	case errors.Is(f.err, executor.ErrNoCommand) || errors.Is(f.err, region.ErrMissing):
 		delay = missingCommandBackoff
 	case errors.Is(f.err, executor.ErrNoScripts):
 		delay = noScriptsBackoff

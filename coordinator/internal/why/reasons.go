@@ -112,6 +112,10 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 		return "disk space for the grid is full", "fetch and seal finished jobs (gridctl results JOB --seal), cancel jobs, or raise the agents' --disk-gib so that this job's files fit"
 	case gridv1.Obstacle_OBSTACLE_COMMAND:
 		return "the command is not installed", "check its spelling, or add its package to packages in job.yaml, or to -p of gridctl parallel"
+	case gridv1.Obstacle_OBSTACLE_REGION:
+		needs, flags := m.Needs().Describe() // Those of a confidential job are secret.
+		return "the PC lacks " + cmp.Or(needs, "the job's time zone or locale"),
+			"to run without it, submit the job with " + cmp.Or(flags, "--env TZ=UTC or --env LC_ALL=C.UTF-8")
 	case gridv1.Obstacle_OBSTACLE_SCRIPTS:
 		return "a package has an installation script, and the sandbox cannot run scripts",
 			"use PCs of another platform, or leave the package out; the operator finds its script in gridagent status"

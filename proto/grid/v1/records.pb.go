@@ -451,7 +451,9 @@ type Manifest struct {
 	// Orders the jobs of one second, and gives equal ones different IDs: the nanoseconds of created, followed by 32 random bits.
 	Nonce uint64 `protobuf:"fixed64,43,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// A program reads the results through gridctl serve, so the coordinator sends no mail about the job. Other peers ignore it.
-	NoMail        bool `protobuf:"varint,44,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	NoMail bool `protobuf:"varint,44,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	// The submitter's time zone and locale, as variables that env overrides. Without reuse they change no seed. Feature "region".
+	Region        []*EnvVar `protobuf:"bytes,45,rep,name=region,proto3" json:"region,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +794,13 @@ func (x *Manifest) GetNoMail() bool {
 		return x.NoMail
 	}
 	return false
+}
+
+func (x *Manifest) GetRegion() []*EnvVar {
+	if x != nil {
+		return x.Region
+	}
+	return nil
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2509,8 +2518,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xf6\n" +
-	"\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\x9f\v\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2560,7 +2568,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x14memory_ceiling_bytes\x18) \x01(\x04R\x12memoryCeilingBytes\x12,\n" +
 	"\x12timeout_is_default\x18* \x01(\bR\x10timeoutIsDefault\x12\x14\n" +
 	"\x05nonce\x18+ \x01(\x06R\x05nonce\x12\x17\n" +
-	"\ano_mail\x18, \x01(\bR\x06noMail\"]\n" +
+	"\ano_mail\x18, \x01(\bR\x06noMail\x12'\n" +
+	"\x06region\x18- \x03(\v2\x0f.grid.v1.EnvVarR\x06region\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +
@@ -2757,31 +2766,32 @@ var file_grid_v1_records_proto_depIdxs = []int32{
 	9,  // 5: grid.v1.Manifest.combine:type_name -> grid.v1.Combine
 	15, // 6: grid.v1.Manifest.rerun:type_name -> grid.v1.Rerun
 	7,  // 7: grid.v1.Manifest.group:type_name -> grid.v1.JobGroup
-	5,  // 8: grid.v1.Combine.program:type_name -> grid.v1.Blob
-	11, // 9: grid.v1.InputList.inputs:type_name -> grid.v1.Input
-	5,  // 10: grid.v1.Input.blob:type_name -> grid.v1.Blob
-	0,  // 11: grid.v1.Input.role:type_name -> grid.v1.InputRole
-	13, // 12: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
-	14, // 13: grid.v1.UnitTable.groups:type_name -> grid.v1.FileGroup
-	5,  // 14: grid.v1.Report.pack:type_name -> grid.v1.Blob
-	18, // 15: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
-	17, // 16: grid.v1.Report.lost:type_name -> grid.v1.LostRun
-	20, // 17: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
-	19, // 18: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
-	21, // 19: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
-	20, // 20: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
-	1,  // 21: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
-	23, // 22: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
-	25, // 23: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
-	5,  // 24: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
-	28, // 25: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
-	5,  // 26: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
-	20, // 27: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	8,  // 8: grid.v1.Manifest.region:type_name -> grid.v1.EnvVar
+	5,  // 9: grid.v1.Combine.program:type_name -> grid.v1.Blob
+	11, // 10: grid.v1.InputList.inputs:type_name -> grid.v1.Input
+	5,  // 11: grid.v1.Input.blob:type_name -> grid.v1.Blob
+	0,  // 12: grid.v1.Input.role:type_name -> grid.v1.InputRole
+	13, // 13: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
+	14, // 14: grid.v1.UnitTable.groups:type_name -> grid.v1.FileGroup
+	5,  // 15: grid.v1.Report.pack:type_name -> grid.v1.Blob
+	18, // 16: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
+	17, // 17: grid.v1.Report.lost:type_name -> grid.v1.LostRun
+	20, // 18: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
+	19, // 19: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
+	21, // 20: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
+	20, // 21: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
+	1,  // 22: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
+	23, // 23: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
+	25, // 24: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
+	5,  // 25: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
+	28, // 26: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
+	5,  // 27: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
+	20, // 28: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_records_proto_init() }

@@ -52,6 +52,8 @@ const (
 	Obstacle_OBSTACLE_GROUP Obstacle = 20
 	// A package of the job needs a script, and the agent's sandbox cannot run scripts.
 	Obstacle_OBSTACLE_SCRIPTS Obstacle = 21
+	// The PC lacks the job's time zone or locale.
+	Obstacle_OBSTACLE_REGION Obstacle = 22
 )
 
 // Enum value maps for Obstacle.
@@ -79,6 +81,7 @@ var (
 		19: "OBSTACLE_INSTALLING",
 		20: "OBSTACLE_GROUP",
 		21: "OBSTACLE_SCRIPTS",
+		22: "OBSTACLE_REGION",
 	}
 	Obstacle_value = map[string]int32{
 		"OBSTACLE_NONE":                 0,
@@ -103,6 +106,7 @@ var (
 		"OBSTACLE_INSTALLING":           19,
 		"OBSTACLE_GROUP":                20,
 		"OBSTACLE_SCRIPTS":              21,
+		"OBSTACLE_REGION":               22,
 	}
 )
 
@@ -628,7 +632,7 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x11R\bpriority\"3\n" +
 	"\tStopUnits\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
-	"\x05units\x18\x02 \x03(\x04R\x05units*\x8a\x04\n" +
+	"\x05units\x18\x02 \x03(\x04R\x05units*\x9f\x04\n" +
 	"\bObstacle\x12\x11\n" +
 	"\rOBSTACLE_NONE\x10\x00\x12\x14\n" +
 	"\x10OBSTACLE_VERSION\x10\x01\x12\x15\n" +
@@ -652,7 +656,8 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\x11OBSTACLE_FETCHING\x10\x12\x12\x17\n" +
 	"\x13OBSTACLE_INSTALLING\x10\x13\x12\x12\n" +
 	"\x0eOBSTACLE_GROUP\x10\x14\x12\x14\n" +
-	"\x10OBSTACLE_SCRIPTS\x10\x152\x82\x01\n" +
+	"\x10OBSTACLE_SCRIPTS\x10\x15\x12\x13\n" +
+	"\x0fOBSTACLE_REGION\x10\x162\x82\x01\n" +
 	"\n" +
 	"Scheduling\x125\n" +
 	"\x03Why\x12\x17.grid.v1.WaitingRequest\x1a\x15.grid.v1.WaitingReply\x12=\n" +

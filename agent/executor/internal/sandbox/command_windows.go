@@ -119,6 +119,7 @@ func (s *server) startCommand(args, env []string, streams [3]*os.File) (*os.Proc
 }
 
 func environmentBlock(env []string) *uint16 {
+	env = slices.DeleteFunc(slices.Clone(env), func(entry string) bool { return entry == "TZ=" }) // The unit uses the PC's own zone.
 	name := func(entry string) string { return strings.ToUpper(strings.SplitN(entry, "=", 2)[0]) }
 	sorted := slices.SortedFunc(slices.Values(env), func(a, b string) int { return strings.Compare(name(a), name(b)) })
 	return &utf16.Encode([]rune(strings.Join(sorted, "\x00") + "\x00\x00"))[0]

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
@@ -34,13 +33,14 @@ func ParseEnv(flags []string) (env []manifest.EnvVar, err error) {
 
 // lookupVariable returns the variable or exported function with a name.
 func lookupVariable(name string) (variable, value string, err error) {
+	if name == "TZ" {
+		value, err = ownZone()
+		return name, value, err
+	}
 	for _, variable := range []string{name, calls.FunctionVariable(name)} {
 		if value, isSet := os.LookupEnv(variable); isSet && name != "_" {
 			return variable, value, nil
 		}
-	}
-	if zone := unsent.SystemZone(); name == "TZ" && zone != "" {
-		return name, zone, nil
 	}
 	return "", "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--env %.40q: no variable with this name is exported", name),
 		"export it first, or write --env NAME=VALUE; each variable must be named")

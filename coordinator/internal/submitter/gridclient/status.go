@@ -67,6 +67,8 @@ type Status struct {
 	Preparing bool `json:"-"`
 	// CommandMissing is set by Explain if every machine that could run the job lacks its command. Waiting then names the command.
 	CommandMissing bool `json:"command_missing,omitempty"`
+	// RegionMissing is the same for the job's time zone or locale. Waiting then includes the remedy.
+	RegionMissing bool `json:"region_missing,omitempty"`
 	// WithoutKeepAwake is set by Explain; see why.Explanation.
 	WithoutKeepAwake int `json:"-"`
 	// Undecided is set while the job has only failed on one or two PCs, and waits for others.

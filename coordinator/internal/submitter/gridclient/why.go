@@ -2,6 +2,7 @@ package gridclient
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -61,6 +62,10 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 			s.Waiting = s.Undecided.Summary()
 		case err == nil && explanations[i].CommandMissing():
 			s.CommandMissing, s.Waiting = true, g.DescribeMissingCommand(ctx, open[i])
+		case err == nil && explanations[i].RegionMissing():
+			reasons := explanations[i].Reasons
+			remedy := reasons[slices.IndexFunc(reasons, func(r why.Reason) bool { return r.Code == "region" })].Remedy
+			s.RegionMissing, s.Waiting = true, "no PC can run it: "+why.Summary(reasons)+"; "+remedy
 		case err == nil && why.Waiting(explanations[i].Reasons, s.Agents):
 			s.Waiting, s.Preparing = explanations[i].Summary(), why.Preparing(explanations[i].Reasons) > 0
 		case err != nil && s.Agents == 0 && s.State == StateRunning:

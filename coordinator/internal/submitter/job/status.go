@@ -176,7 +176,7 @@ func Explain(ctx context.Context, all []Status) {
 		for _, run := range s.Runs.Statuses {
 			s.WithoutKeepAwake = max(s.WithoutKeepAwake, run.WithoutKeepAwake)
 			if s.Waiting == "" {
-				s.Waiting, s.CommandMissing = run.Waiting, run.CommandMissing
+				s.Waiting, s.CommandMissing, s.RegionMissing = run.Waiting, run.CommandMissing, run.RegionMissing
 			}
 		}
 	}

@@ -230,7 +230,7 @@ func (v *verifier) obstacleCodes(ctx context.Context, list []records.Job, all []
 
 // mayPass reports whether an obstacle can end without anyone's help.
 func mayPass(code string) bool {
-	return !slices.Contains([]string{"version", "platform", "native_off", "sandbox", "scripts", "policy", "group"}, code)
+	return !slices.Contains([]string{"version", "platform", "native_off", "sandbox", "scripts", "region", "policy", "group"}, code)
 }
 
 // obstacles continues a sentence with what keeps PCs from a check job, if the coordinator knows.

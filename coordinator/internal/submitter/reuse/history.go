@@ -42,7 +42,7 @@ func describeRun(p *plan.Plan) *run {
 		commandSetting: checksum(m.Args), "the program": checksum(m.Program), "stdin": checksum(m.Stdin), "seed": checksum(m.Seed),
 		"cores": checksum(m.UnitCores()), "success_codes": checksum(m.SuccessCodes), "outputs": checksum(m.Outputs, m.RequiredOutputs),
 	}}
-	for _, v := range m.Env {
+	for _, v := range slices.Concat(m.Region, m.Env) {
 		r.Settings["$"+v.Name] = checksum(v.Value)
 	}
 	var packages []jobs.Blob

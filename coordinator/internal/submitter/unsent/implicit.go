@@ -22,15 +22,9 @@ const (
 // dependency lists things of one kind that a program or library uses without being told.
 type dependency struct {
 	// pattern matches the use. Its first group is the name of the program or library.
-	pattern   *regexp.Regexp
-	use       use
-	names     []string       // a variable's name may end with *
-	exception *regexp.Regexp // optional
-}
-
-func (d dependency) unless(pattern string) dependency {
-	d.exception = regexp.MustCompile(pattern)
-	return d
+	pattern *regexp.Regexp
+	use     use
+	names   []string // a variable's name may end with *
 }
 
 func depends(pattern string, u use, names ...string) dependency {
@@ -39,7 +33,7 @@ func depends(pattern string, u use, names ...string) dependency {
 
 // commandDependencies match a program's name and its arguments, each of which is followed by a space.
 var commandDependencies = []dependency{
-	depends(`^(sort|comm|join|ls) `, useLocale, collation).unless(`^sort (?:.* )?-r?[ng]`),
+	depends(`^(sort|comm|join|ls) `, useLocale, collation),
 	depends(`^(sort) `, useLanguage, numbers),
 	depends(`^([ef]?grep|sed|g?awk|rev) `, useLocale, characters),
 	depends(`^(wc) (?:.* )?(?:-\w*[mwL]|--chars|--words)`, useLocale, characters),
@@ -47,7 +41,6 @@ var commandDependencies = []dependency{
 	depends(`^(printf) .*%'`, useLocale, numbers),
 	depends(`^(date) `, useLanguage, dates),
 	depends(`^(date) .*%[cxXr]`, useLocale, dates),
-	depends(`^(date) |^(sqlite3) .*'localtime'`, useVariable, "TZ").unless(`^date (?:\+%s\S* $|(?:.* )?(?:-u\w*|--utc) )`),
 	depends(`^(xz) `, useVariable, "XZ_OPT", "XZ_DEFAULTS"),
 	depends(`^(gzip) `, useVariable, "GZIP"),
 	depends(`^(zstd) `, useVariable, "ZSTD_CLEVEL"),
@@ -57,11 +50,11 @@ var commandDependencies = []dependency{
 	depends(`^(java) `, useVariable, "CLASSPATH", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS"),
 	depends(`^(gdal\w*|ogr\w*)(?:\.py)? `, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
 	depends(`^(Rscript|R) `, useName, ".Rprofile", ".Renviron"),
-	depends(`^(make|rsync|zip) |^(tar) -?\w*[cu]\w* |^(ls) (?:.* )?-\w*[lt]|^(date|touch) (?:.* )?(?:-r|--reference)`, useAttribute, fileTimes),
-	depends(`^(find) .*(?:-[acm](?:time|min)|-newer|%[ACTt])|^(test|\[) .* -[no]t |^(cp) (?:.* )?-\w*[pu]|^(touch) (?:.* )?-[dt]`, useAttribute, fileTimes),
+	// Commands that only copy or set times and permissions, such as tar and chmod, change no file's contents or output.
+	depends(`^(ls) (?:.* )?-[A-Za-z]*[lt]|^(date) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
+	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t `, useAttribute, fileTimes),
 	depends(`^(stat) (?:[^%]*$|.*%[-\d.]*[w-zW-Z])`, useAttribute, fileTimes),
-	// The executable bit travels, so chmod +x and chmod 755 work.
-	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) |^(chown|chgrp) |^(chmod) (?:-R )?(?:[ugoa]*(?:[-=][rwx]|\+[rwx]*[rwst])|0?[0-6]\d\d |0?7[0-46]\d )`, useAttribute, filePermissions),
+	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) `, useAttribute, filePermissions),
 }
 
 // pythonDependencies apply to every command that runs Python.
@@ -74,11 +67,10 @@ var codeDependencies = []dependency{
 	depends(`(dotenv)`, useName, ".env"),
 	depends(`(matplotlib)`, useName, "matplotlibrc"),
 	depends(`\b(osgeo|rasterio|fiona|geopandas|terra)\b`, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
-	depends(`\b(localtime|mktime|tzlocal)\b|\b(fromtimestamp)\((?:[^(),]|\([^()]*(?:\([^()]*\))?[^()]*\))*\)|\.(astimezone|timestamp)\(\)|\b(as\.POSIX[cl]t)\(`, useVariable, "TZ"),
 	depends(`\b(hash)\(`, useVariable, "PYTHONHASHSEED"),
 	depends(`\b(strxfrm|strcoll)\(`, useLocale, collation),
-	depends(`\b(get[cm]time|st_[cm]time(?:_ns)?|st_birthtime|utime|file\.mtime)\b`, useAttribute, fileTimes),
-	depends(`\b(st_uid|st_gid|S_IMODE|filemode)\b[^=]|\b(chmod)\(.*\b0o?[0-6]\d\d\b`, useAttribute, filePermissions),
+	depends(`\b(get[cm]time|st_[cm]time(?:_ns)?|st_birthtime|file\.mtime)\b`, useAttribute, fileTimes),
+	depends(`\b(st_uid|st_gid|S_IMODE|filemode)\b[^=]`, useAttribute, filePermissions),
 }
 
 // rDependencies match an R script, in addition to codeDependencies.
@@ -91,7 +83,7 @@ var rDependencies = []dependency{
 func implicitMentions(dependencies []dependency, text, user string) (mentions []mention) {
 	for _, d := range dependencies {
 		match := d.pattern.FindStringSubmatch(text)
-		if match == nil || d.exception != nil && d.exception.MatchString(text) {
+		if match == nil {
 			continue
 		}
 		through := cmp.Or(append(match[1:], user)...)

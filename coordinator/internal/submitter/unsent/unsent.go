@@ -23,6 +23,9 @@ type Job struct {
 
 	RunsOnLinux bool // some units may
 	IgnoresCase bool // a direct run does, in the names of files
+
+	// OnLocale receives each category, such as LC_COLLATE, in which the scripts need the user's locale. It is optional.
+	OnLocale func(category, locale string)
 }
 
 // Script is a text that the units run.
@@ -49,8 +52,7 @@ const (
 	Variable  Kind = "variable"  // a variable that a script mentions, and that is set
 	Outside   Kind = "outside"   // a mentioned file that is outside the job's folder, and so cannot be sent by that name
 	Spelling  Kind = "spelling"  // a mentioned path that finds its files on Windows, but not on Linux
-	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
-	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
+	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads
 	Private   Kind = "private"   // a file that only a PC has named, and that looks private
 	Block     Kind = "block"     // a block of a split file, which is only standard input
 	Folder    Kind = "folder"    // a folder into which a unit could not write, because the unit lacks it
@@ -59,7 +61,7 @@ const (
 // Missing is one thing that units lack.
 type Missing struct {
 	Kind Kind `json:"kind"`
-	// Name is a variable, a path or glob that sends the files, or a phrase for an attribute or locale.
+	// Name is a variable, a path or glob that sends the files, or a phrase for an attribute.
 	Name string `json:"name"`
 	// Reason is a phrase such as "mentioned in fit.py".
 	Reason string `json:"reason"`
@@ -96,7 +98,7 @@ func (m Missing) IsAmong(files []string) bool {
 // Find returns what the units lack, sorted by kind and name.
 func Find(j Job, env Environment) []Missing {
 	f := &finder{project: newProject(&j), env: env, found: map[string]Missing{}, targets: map[string]*cachedFS{}}
-	var mentions []mention
+	var mentions, locales []mention
 	for _, script := range j.Scripts {
 		mentions = append(mentions, mentionsIn(script)...)
 	}
@@ -105,7 +107,7 @@ func Find(j Job, env Environment) []Missing {
 		case useVariable:
 			f.checkVariable(m)
 		case useLocale, useLanguage:
-			f.checkLocale(m)
+			locales = append(locales, m)
 		case useAttribute:
 			f.add(Attribute, m.text, m.reason())
 		case useCommand:
@@ -120,8 +122,11 @@ func Find(j Job, env Environment) []Missing {
 	for _, argument := range j.Arguments {
 		f.checkArgument(argument)
 	}
+	if j.OnLocale != nil {
+		f.checkLocales(locales)
+	}
 	f.checkLinks()
-	order := []Kind{Spelling, File, Variable, Outside, Attribute, Locale}
+	order := []Kind{Spelling, File, Variable, Outside, Attribute}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})

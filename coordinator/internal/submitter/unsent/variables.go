@@ -6,30 +6,21 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/region"
 )
 
 // Environment holds variables by name.
 type Environment map[string]string
 
-// CurrentEnvironment returns this process's variables. TZ counts as set if the system's time zone is not UTC.
+// CurrentEnvironment returns this process's variables. If LANG is not set, it has the system's locale.
 func CurrentEnvironment() Environment {
-	env, year := parseEnvironment(os.Environ()), time.Now().Year()
-	_, winter := time.Date(year, time.January, 1, 0, 0, 0, 0, time.Local).Zone()
-	_, summer := time.Date(year, time.July, 1, 0, 0, 0, 0, time.Local).Zone()
-	if !env.has("TZ") && (winter != 0 || summer != 0) {
-		env.Set("TZ", SystemZone())
+	env := parseEnvironment(os.Environ())
+	if locale := region.SystemLocale(); locale != "" && !env.has("LANG") {
+		env.Set("LANG", locale)
 	}
 	return env
-}
-
-// SystemZone returns the name of the system's time zone, such as Europe/Berlin, or "" if it is unknown.
-func SystemZone() string {
-	target, _ := os.Readlink("/etc/localtime") // Windows has no such link.
-	_, name, _ := strings.Cut(target, "zoneinfo/")
-	return name
 }
 
 // parseEnvironment reads entries such as those of os.Environ.
@@ -80,44 +71,48 @@ func (f *finder) checkVariable(m mention) {
 }
 
 func (f *finder) addIfSet(name string, m mention) {
-	value, isSet := f.env.lookup(name)
 	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
-	isUnitDefault := name == "TZ" && strings.HasSuffix(value, "UTC") || name == "LANG" && strings.HasPrefix(value, "C.")
-	if isSet && !isProvided && !isUnitDefault && !f.job.Variables.has(name) {
-		if name == "TZ" && value == "" { // The system's zone has no known name.
-			name = "TZ=Area/City"
-		}
+	if f.env.has(name) && !isProvided && !region.IsVariable(name) && !f.job.Variables.has(name) {
 		f.add(Variable, name, m.reason())
 	}
 }
 
-// checkLocale adds the variable that chooses the user's locale for a category, if that locale differs from a unit's C.UTF-8.
-func (f *finder) checkLocale(m mention) {
-	for _, name := range []string{"LC_ALL", m.text, "LANG"} { // by priority
-		if name == "LANG" && m.setsLang {
-			return
-		}
-		if locale, isSent := f.job.Variables.lookup(name); isSent {
-			if m.text != characters && differsFromUnits(m, locale) {
-				f.add(Locale, "the locale "+locale+" on PCs where it is not installed", m.reason())
-			}
-			return
-		}
-		if locale, _ := f.env.lookup(name); locale != "" {
-			if differsFromUnits(m, locale) {
-				f.add(Variable, name, m.reason())
-			}
-			return
+// checkLocales passes the user's locale to Job.OnLocale for each category in which it differs from a unit's C.UTF-8.
+func (f *finder) checkLocales(mentions []mention) {
+	needed := map[string]string{}
+	for _, m := range mentions {
+		if locale := f.ownLocale(m); locale != "" && differsFromUnits(m, locale) {
+			needed[m.text] = locale
 		}
 	}
+	for _, m := range mentions {
+		if needed[m.text] != "" && f.ownLocale(m) == "" { // The category would override the LANG that the script sets for this command.
+			delete(needed, m.text)
+			f.add(Variable, "LANG", "the script sets it for only some commands")
+		}
+	}
+	for category, locale := range needed {
+		f.job.OnLocale(category, locale)
+	}
+}
+
+// ownLocale returns the user's locale for a category, or "" if the job or its script chooses one.
+func (f *finder) ownLocale(m mention) string {
+	for _, name := range []string{"LC_ALL", m.text, "LANG"} { // by priority
+		if f.job.Variables.has(name) || name == "LANG" && m.setsLang {
+			break
+		} else if locale, _ := f.env.lookup(name); locale != "" {
+			return locale
+		}
+	}
+	return ""
 }
 
 func differsFromUnits(m mention, locale string) bool {
 	if m.text == characters {
 		return !strings.Contains(strings.ToLower(locale), "utf")
 	}
-	language, _, _ := strings.Cut(locale, ".")
-	return language != "C" && language != "POSIX" && (m.use != useLanguage || !strings.HasPrefix(language, "en_"))
+	return !region.IsC(locale) && (m.use != useLanguage || !strings.HasPrefix(locale, "en_"))
 }
 
 // checkFunction adds a command that is a function which the user's bash has exported.

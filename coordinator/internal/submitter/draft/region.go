@@ -1,0 +1,41 @@
+package draft
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/region"
+)
+
+// addZone gives a native job the submitter's time zone, unless it sets TZ.
+func (d *Draft) addZone() error {
+	m := &d.Spec.Job
+	if !m.IsNative() || slices.ContainsFunc(m.Env, func(v manifest.EnvVar) bool { return v.Name == "TZ" }) {
+		return nil
+	}
+	zone, err := ownZone()
+	if err == nil && !region.IsUTC(zone) {
+		m.Region = SetVariable(m.Region, manifest.EnvVar{Name: "TZ", Value: zone})
+	}
+	return err
+}
+
+func ownZone() (string, error) {
+	zone, err := region.Zone()
+	if err != nil {
+		return "", jobs.WithHint(fmt.Errorf("cannot tell your time zone: %w", err), "name it, as in --env TZ=Europe/Berlin or --env TZ=UTC")
+	}
+	return zone, nil
+}
+
+// addLocale gives the job the submitter's locale for a category, unless a direct run cannot load it either.
+func (d *Draft) addLocale(category, locale string) {
+	mayBeUnlisted := os.Getenv("LOCPATH") != "" || runtime.GOOS == "windows" // Git for Windows has locales of its own.
+	if isInstalled, err := region.HasLocale(locale); isInstalled || err != nil || mayBeUnlisted {
+		d.Spec.Job.Region = SetVariable(d.Spec.Job.Region, manifest.EnvVar{Name: category, Value: locale})
+	}
+}
