@@ -54,7 +54,6 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Folder:    "create the folder in your script (mkdir -p), or list it under folders in a job.yaml",
 	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml ` +
 		"(if it only writes the file or needs its name, change nothing)",
-	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
 const (

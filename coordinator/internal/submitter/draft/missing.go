@@ -43,12 +43,16 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	if d.line != nil { // They have a warning of their own.
 		j.Ignored = slices.Concat(j.Ignored, d.line.LabelFolders)
 	}
+	if err := d.addZone(); err != nil {
+		return nil, err
+	}
 	j.Variables = unsent.Environment{}
 	for _, v := range m.Env {
 		j.Variables.Set(v.Name, v.Value)
 	}
 	if m.IsNative() {
 		j.Scripts, j.Arguments = commandsOf(s)
+		j.OnLocale = d.addLocale
 	}
 	for _, name := range s.Scripts {
 		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))

@@ -109,9 +109,9 @@ func (d *delivery) waitOptions(stop context.CancelCauseFunc) jobview.WaitOptions
 		o.ReplaysErrors, o.UnitName = true, func(unit uint64) string { return console.Brief(replay.Units.Command(unit)) }
 	}
 	o.GiveUp = func(s gridclient.Status) bool {
-		hopeless := d.Options.Temporary && s.CommandMissing && s.Done() == 0 // Cancelling would delete the finished units.
+		hopeless := (d.Options.Temporary && s.CommandMissing || s.RegionMissing) && s.Done() == 0 // Cancelling would delete the finished units.
 		if hopeless {
-			stop(&missingCommandError{s.Waiting})
+			stop(&missingCommandError{s.Waiting, s.RegionMissing})
 		}
 		return hopeless
 	}

@@ -235,14 +235,20 @@ func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
 	return others == 0
 }
 
-// missingCommandError ends the wait for a job whose command no PC has.
-type missingCommandError struct{ reason string }
+// missingCommandError ends the wait for a job whose command, time zone or locale no PC has.
+type missingCommandError struct {
+	reason    string
+	hasRemedy bool // in the reason
+}
 
 func (e *missingCommandError) Error() string { return e.reason }
 
 // cancelForMissingCommand ends a job whose command no PC has, and deletes its temporary folder.
 func (d *delivery) cancelForMissingCommand(ctx context.Context, missing *missingCommandError) error {
 	id := d.job.ID().Short()
+	if !d.Options.Temporary {
+		return jobs.WithHint(missing, "the job keeps waiting for such a PC: gridctl cancel %s ends it", id)
+	}
 	if _, err := d.job.Cancel(ctx); err != nil {
 		return jobs.WithHint(fmt.Errorf("%w; cancel job %s: %w", missing, id, err), "try again: gridctl cancel %s", id)
 	}
@@ -253,6 +259,9 @@ func (d *delivery) cancelForMissingCommand(ctx context.Context, missing *missing
 	err := results.SaveChanges(d.Options.Dir, &undo.Backups{Notify: d.con.Notify})
 	if err == nil {
 		err = os.RemoveAll(d.Options.Dir)
+	}
+	if missing.hasRemedy {
+		return errors.Join(missing, err)
 	}
 	return jobs.WithHint(errors.Join(missing, err), "%s", cmp.Or(d.Draft.SoftwareRemedy(ctx, nil), d.Adviser.SupplyCommand))
 }
