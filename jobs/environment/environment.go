@@ -203,9 +203,9 @@ func (o *Options) notify(n notice.Notice) {
 }
 
 // logList reports items after a heading, unless there are none.
-func (r *resolver) logList(kind notice.Kind, heading string, items []string) {
+func (r *resolver) logList(newf func(string, ...any) notice.Notice, heading string, items []string) {
 	if len(items) > 0 {
-		r.notify(notice.Notice{Kind: kind, Text: heading + ": " + strings.Join(sortedSet(items), ", ")})
+		r.notify(newf("%s: %s", heading, strings.Join(sortedSet(items), ", ")))
 	}
 }
 
@@ -217,7 +217,7 @@ func (r *resolver) warnIfPythonDiffers(solved *lockFile) {
 		described = append(described, version+" on "+platform)
 	}
 	if len(sortedSet(versions)) > 1 {
-		r.notify(notice.Warningf("Python versions differ (%s); pin one, such as python=%s", strings.Join(described, ", "), versions[0]))
+		r.notify(notice.MayDiffer.Newf("Python versions differ (%s); pin one, such as python=%s", strings.Join(described, ", "), versions[0]))
 	}
 }
 

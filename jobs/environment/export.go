@@ -169,8 +169,8 @@ func (r *resolver) reportExport(platform string, packages []lockedPackage) {
 			changed = append(changed, fmt.Sprintf("%s %s (exported %s)", p.name, version, p.version))
 		}
 	}
-	r.logList(notice.Warning, "on "+platform+", these exported packages are left out", omitted)
-	r.logList(notice.Warning, "other versions than the exported ones are used on "+platform, changed)
+	r.logList(notice.MayDiffer.Newf, "on "+platform+", these exported packages are left out", omitted)
+	r.logList(notice.MayDiffer.Newf, "other versions than the exported ones are used on "+platform, changed)
 }
 
 // checkExportIsComplete refuses a solution that lacks an exported package which the default platform has. The job may need it.

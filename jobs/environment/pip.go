@@ -99,11 +99,11 @@ func (r *resolver) reportPip(platform string, packages []lockedPackage) {
 		}
 	}
 	for _, project := range r.namesakes(platform, packages) { // That is right for a project that only wraps a program, such as cmake.
-		r.notify(notice.Warningf("the conda package for %s is not a Python package; if the job imports it, send its wheel", project))
+		r.notify(notice.Unknown.Newf("the conda package for %s is not a Python package; if the job imports it, send its wheel", project))
 	}
-	r.logList(notice.Detail, "conda packages provide these pip requirements on "+platform, taken)
-	r.logList(notice.Info, "left out, because conda packages for "+platform+" do not need them", foreign)
-	r.logList(notice.Warning, "conda packages have no extras, so also list the projects that you need from these", extras)
+	r.logList(notice.Detailf, "conda packages provide these pip requirements on "+platform, taken)
+	r.logList(notice.Infof, "left out, because conda packages for "+platform+" do not need them", foreign)
+	r.logList(notice.Unknown.Newf, "conda packages have no extras, so also list the projects that you need from these", extras)
 }
 
 // checkWheelVersions verifies that the selected wheels meet the pip requirements for their projects.

@@ -38,6 +38,6 @@ func (r *resolver) reportOtherVersions(sets []Set) {
 				others = append(others, name+" "+set.Versions[name])
 			}
 		}
-		r.logList(notice.Info, set.Platform+" has other versions than "+sets[0].Platform, others)
+		r.logList(notice.Infof, set.Platform+" has other versions than "+sets[0].Platform, others)
 	}
 }

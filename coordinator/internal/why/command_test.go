@@ -10,3 +10,12 @@ func TestCommandIsMissingOnlyIfNoOtherPCCouldRunTheJob(t *testing.T) {
 		}
 	}
 }
+
+func TestRegionIsMissingOnlyIfNoOtherPCCouldRunTheJob(t *testing.T) {
+	for other, want := range map[string]bool{"sandbox": true, "command": true, "version": true, "none": false} {
+		e := Explanation{Reasons: []Reason{{Code: "region", Agents: 1}, {Code: other, Agents: 1}}}
+		if got := e.RegionMissing(); got != want || e.CommandMissing() {
+			t.Errorf("with another PC that says %s: got %t, %t", other, got, e.CommandMissing())
+		}
+	}
+}

@@ -28,21 +28,22 @@ func (d *Draft) findProjectPackages(notify func(notice.Notice)) {
 			c.programs, isSeen[call.Program] = append(c.programs, call.Program), true
 		}
 	}
+	for _, name := range c.programs {
+		if calls.LanguageOfProgram(name) == calls.Python && strings.Contains(name, "/") && pythonenv.DirOf(name) != "" {
+			notify(notice.OtherProgram.About(name).Newf("%s works only on this computer", name).WithHint("activate its environment, and write python instead"))
+		}
+	}
 	if c.projectFile != "" {
 		notify(notice.Infof("the packages come from %s", c.projectFile))
 		return
 	}
-	for _, name := range c.programs {
-		if calls.LanguageOfProgram(name) == calls.Python && strings.Contains(name, "/") && pythonenv.DirOf(name) != "" {
-			notify(notice.Warningf("%s works only on this computer: activate its environment, and write python instead", name))
-		}
-	}
 	if list.Doubt != "" && c.hasOwnPackages() {
-		notify(notice.Warningf("cannot tell which packages %s needs: list them with -p or --environment", list.Doubt))
+		notify(notice.Unknown.Newf("cannot tell which packages %s needs: list them with -p or --environment", list.Doubt))
 	}
 	for _, name := range list.Activated {
 		if active := pythonenv.Active(software.PythonOf(c.programs)); active != nil && !active.Is(name) {
-			notify(notice.Warningf("the job activates %s, but gridctl takes its packages from %s: activate %[1]s before you run gridctl", name, active.Dir))
+			notify(notice.OtherProgram.About("python").Newf("the job activates %s, but gridctl takes its packages from %s", name, active.Dir).
+				WithHint("activate " + name + " before you run gridctl"))
 		}
 	}
 }

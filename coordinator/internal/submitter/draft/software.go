@@ -58,7 +58,7 @@ func (d *Draft) addSoftware(ctx context.Context, o *Options) error {
 		return err
 	}
 	if o.Purpose == Save && len(choice.Python.Wheels) > 0 {
-		o.Notify(notice.Warningf("the saved job runs the copies of your packages in %s, so save it again after you change one", d.line.PackagesDir))
+		o.Notify(notice.MayDiffer.Newf("the saved job runs the copies of your packages in %s, so save it again after you change one", d.line.PackagesDir))
 	}
 	return nil
 }

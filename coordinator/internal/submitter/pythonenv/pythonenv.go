@@ -142,12 +142,12 @@ type Options struct {
 	SolverLog func(notice.Notice) // optional
 }
 
-// Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
+// Choose returns the packages that some code needs. It returns nil if the job uses nothing of the environment, or the user has no Python.
 func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*Choice, error) {
 	if len(sources.Scripts)+len(sources.Modules)+len(sources.Code)+len(sources.Programs) == 0 {
-		o.Notify(notice.Warningf("the command names no .py file by its path from the current folder, so its imports are unknown"))
+		o.Notify(notice.Unknown.Newf("the command names no .py file by its path from the current folder, so its imports are unknown"))
 	}
-	needsNothing := func(c *Choice) bool { return !c.HasFiles() && (e.command == "python3" || e.command == "") } // Few PCs have "python".
+	needsNothing := func(c *Choice) bool { return !c.HasFiles() && e.command == "" }
 	choice, notes, err := e.discover(ctx, sources, func(c *Choice) (*refusal, error) {
 		if needsNothing(c) {
 			return nil, nil

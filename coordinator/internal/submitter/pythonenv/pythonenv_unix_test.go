@@ -220,11 +220,10 @@ open("forked", "w").close()
 func TestChooseWithoutMicromamba(t *testing.T) {
 	activateVenv(t)
 	o := Options{Platform: "linux-64", Notify: notice.AsText(func(string) {})}
-	if choice, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{"json"}}, o); choice != nil || err != nil {
-		t.Errorf("for the standard library: %+v, %v", choice, err)
-	}
-	if _, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{"public"}}, o); !strings.Contains(fmt.Sprint(err), "micromamba is needed") {
-		t.Errorf("for a package: %v", err)
+	for _, module := range []string{"json", "public"} { // The standard library needs the environment's version of Python.
+		if _, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{module}}, o); !strings.Contains(fmt.Sprint(err), "micromamba is needed") {
+			t.Errorf("for %s: %v", module, err)
+		}
 	}
 	if t.Setenv("PATH", "/usr/bin"); Active("python3") != nil {
 		t.Error("the system's Python counts as an environment")

@@ -12,20 +12,28 @@ import (
 	"idlegrid/jobs/tools"
 )
 
-// This file has the warnings about software that differs from the user's although its name and version are equal.
+// This file has the risks of software that differs from the user's although its name and version are equal.
 
-// maxNamesakes bounds the packages that a warning names.
+// maxNamesakes bounds the packages that a message names.
 const maxNamesakes = 5
 
-// buildDifferences returns how conda-forge's builds of the table's programs differ from the common ones.
-func buildDifferences(programs []program, set environment.Set) (sentences []string) {
-	for _, p := range programs {
-		tool, _ := tools.Lookup(p.name)
-		if sentence := tool.DifferenceIn(set.Versions[tool.Package]); p.origin == fromTable && sentence != "" && !slices.Contains(sentences, sentence) {
-			sentences = append(sentences, sentence)
+// buildDifference returns how conda-forge's build of a program of the table differs from the common ones, or "". R's difference concerns
+// one rare function, so only the manual names it.
+func buildDifference(p program, set environment.Set) string {
+	if tool, _ := tools.Lookup(p.name); p.origin == fromTable && !p.isR() {
+		return tool.DifferenceIn(set.Versions[tool.Package])
+	}
+	return ""
+}
+
+// warnOfBuilds names the tools that the job brings in a build that is known to differ.
+func (w *plan) warnOfBuilds(solved solution) {
+	for _, p := range w.programs {
+		if difference := buildDifference(p, solved.set); difference != "" {
+			w.Notify(notice.OtherBuild.About(p.packages[0]).Newf("%s", difference).
+				WithHint("ask the operator to install " + p.packages[0] + " on the PCs; or, if this build suits the job, " + w.instruction(w.specsOf(solved))))
 		}
 	}
-	return sentences
 }
 
 // warnOfNamesakes names the user's packages for which the units get a public package of the same name.
@@ -33,7 +41,7 @@ func (s *survey) warnOfNamesakes(set environment.Set) {
 	var replaced []string
 	for _, name := range slices.Sorted(maps.Keys(set.Versions)) {
 		if origin, err := s.originOf(name, set); err != nil {
-			s.warn("cannot tell where your %s is from: %s", name, oneLine(err))
+			s.Notify(notice.Unknown.Newf("cannot tell where your %s is from: %s", name, oneLine(err)))
 		} else if origin != "" {
 			replaced = append(replaced, fmt.Sprintf("%s (from %s)", name, origin))
 		}
@@ -89,7 +97,8 @@ func (s *survey) warnOfReplaced(subject string, replaced []string) {
 		replaced = append(replaced[:maxNamesakes], fmt.Sprintf("and %d more", more))
 	}
 	if len(replaced) > 0 {
-		s.Notify(notice.Warningf("%s in place of yours, which may be other code: %s", subject, strings.Join(replaced, ", ")).
-			WithHint("if you have changed such a package, send your code with the job instead"))
+		first, _, _ := strings.Cut(replaced[0], " ")
+		s.Notify(notice.OtherPackage.About(first).Newf("%s in place of yours, which may be other code: %s", subject, strings.Join(replaced, ", ")).
+			WithHint("send your copy instead of listing the package: a wheel under wheels in a job.yaml, or an R library's folder as an input that .libPaths names"))
 	}
 }

@@ -26,7 +26,6 @@ type plan struct {
 	*survey
 	programs []program // that the packages provide
 	failed   []program // whose packages cannot be sent
-	declined []program // in a Python environment, but not entry points
 
 	preferred []environment.Preferred
 	python    *pythonenv.Choice
@@ -57,6 +56,11 @@ func (s *survey) plan(ctx context.Context, programs []program) *plan {
 }
 
 func (w *plan) note(n notice.Notice) { w.notices = append(w.notices, n) }
+
+// covers reports whether the plan provides a program, or has reported why it cannot.
+func (w *plan) covers(p program) bool {
+	return slices.ContainsFunc(slices.Concat(w.programs, w.failed), func(other program) bool { return other.name == p.name })
+}
 
 func (w *plan) prefers(name string) bool {
 	return slices.ContainsFunc(w.preferred, func(p environment.Preferred) bool { return p.Name == name })
@@ -119,8 +123,9 @@ func (w *plan) addEnvironment(e *condaenv.Environment) error {
 		}
 	}
 	if len(private) > 0 {
-		w.note(notice.Warningf("these packages of %s are not sent, because they are not from a public channel: %s", e.Dir, strings.Join(private, ", ")).
-			WithHint("if the job needs them, " + w.listHint()))
+		w.note(notice.OtherPackage.About(private[0]).
+			Newf("these packages of %s are not sent, because they are not from a public channel: %s", e.Dir, strings.Join(private, ", ")).
+			WithHint(w.listHint()))
 	}
 	return nil
 }

@@ -94,25 +94,16 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 		w.programs = append(w.programs, programs...)
 	case w.isWhole[active.Dir] || len(programs) == 0:
 		w.programs = append(w.programs, filter(programs, func(p program) bool { return isPython(p.name) })...)
-		w.note(notice.Warningf("the job may lack Python packages of %s: %s", active.Dir, oneLine(err)).WithHint(w.listHint()))
+		w.note(notice.Unknown.Newf("the job may lack Python packages of %s: %s", active.Dir, oneLine(err)).WithHint(w.listHint()))
 	default:
 		w.warnOfFailure(programs, err)
 	}
 }
 
-// usePython records the result of the discovery, which is nil if the code needs no packages.
+// usePython records the result of the discovery, which is nil if the job needs no Python.
 func (w *plan) usePython(choice *pythonenv.Choice, programs []program) {
 	if w.python = choice; choice != nil {
 		w.own.addChoice(choice)
-	}
-	for _, p := range programs {
-		switch {
-		case choice != nil && (isPython(p.name) || slices.Contains(choice.Programs, p.name)):
-			w.programs = append(w.programs, p)
-		case !isPython(p.name):
-			w.declined = append(w.declined, p)
-		case !w.prefers("python"):
-			w.note(notice.Infof("no known import needs an installed package, so the PCs run their own %s", p.name))
-		}
+		w.programs = append(w.programs, filter(programs, func(p program) bool { return isPython(p.name) || slices.Contains(choice.Programs, p.name) })...)
 	}
 }

@@ -134,10 +134,10 @@ func (w *plan) addRPackages() {
 		}
 	}
 	if w.r.libraryDoubt != "" {
-		w.note(notice.Warningf("%s, so your packages may differ from the job's: list the versions with -p", w.r.libraryDoubt))
+		w.note(notice.MayDiffer.Newf("%s, so your packages may differ from the job's: list the versions with -p", w.r.libraryDoubt))
 	}
 	if w.r.Doubt != "" {
-		w.note(notice.Warningf("cannot tell which package %s loads: add a call of library with its name", w.r.Doubt))
+		w.note(notice.Unknown.Newf("cannot tell which package %s loads: add a call of library with its name", w.r.Doubt))
 	}
 }
 
@@ -170,6 +170,10 @@ func (w *plan) refusal(solved solution) error {
 	if !isRequired || !w.WillRun || slices.ContainsFunc(w.spec.Calls, isShellScript) || !slices.ContainsFunc(w.programs, isMissingR) {
 		return nil
 	}
-	return jobs.WithHint(errors.New(text+"; nothing was sent"),
-		"to run with the other packages, %s; you can extend that list with r-NAME, or with bioconda::bioconductor-NAME", w.instruction(w.specsOf(solved)))
+	return jobs.WithHint(errors.New(text+"; nothing was sent"), "%s", w.remedyForLacking(solved))
+}
+
+func (w *plan) remedyForLacking(solved solution) string {
+	return "to run with the other packages, " + w.instruction(w.specsOf(solved)) +
+		"; you can extend that list with CHANNEL::NAME, such as bioconda::bioconductor-NAME"
 }

@@ -29,7 +29,12 @@ func (w *plan) remedy(ctx context.Context) string {
 	if text, _ := w.describeLacking(solved); text != "" {
 		parts = append(parts, text)
 	}
-	return strings.Join(append(parts, buildDifferences(w.programs, solved.set)...), "; ")
+	for _, p := range w.programs {
+		if difference := buildDifference(p, solved.set); difference != "" && !slices.Contains(parts, difference) {
+			parts = append(parts, difference)
+		}
+	}
+	return strings.Join(parts, "; ")
 }
 
 // specsOf returns the conda specs that give a solution, without the job's own. They include those for the pip requirements.

@@ -8,8 +8,9 @@
 //   - A program of package tools brings its package if no PC has the program. In a job with a shell, the user must have it.
 //   - Any other program is the PC's.
 //
-// R also brings the packages that the scripts load, in the versions that Rscript would load here. A warning names a tool whose build is
-// known to differ, and a private or changed package whose name the job takes from a public channel.
+// R also brings the packages that the scripts load, in the versions that Rscript would load here. These are risks: a program or package of
+// the user that stays here, a tool whose build is known to differ, and a private or changed package whose name the job takes from a
+// public channel.
 //
 // Choose applies the rules to a one-line job. Review only prints their result, for a job whose packages are the user's decision. No code
 // of the job runs.
@@ -26,6 +27,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
@@ -54,7 +56,7 @@ type Choice struct {
 }
 
 // Choose returns the software that a job needs besides its resolved packages, and reports the versions that will run. A failure to
-// provide a program is only a warning, because the PCs may have it.
+// provide a program is a risk and not an error, because the PCs may have it.
 func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error) {
 	s := newSurvey(ctx, spec, o)
 	wanted := s.plan(ctx, s.selected(program.goesWithJob))
@@ -73,19 +75,17 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 	} else if err := wanted.refusal(solved); err != nil {
 		return Choice{}, err
 	} else if text, _ := wanted.describeLacking(solved); text != "" {
-		wanted.note(notice.Warningf("%s, which the units will lack", text))
+		wanted.note(notice.OtherPackage.About(slices.Concat(wanted.foreign, solved.lacking)[0]).Newf("%s, which the units will lack", text).
+			WithHint(wanted.remedyForLacking(solved)))
 	}
 	for _, n := range wanted.notices {
 		s.Notify(n)
 	}
-	s.warnOfPersonalPrograms(wanted.declined)
-	s.warnOfReplacedPython(solved)
+	s.warnOfPersonalPrograms(ctx, wanted, solved.set)
 	s.reportVersions(solved.set, wanted.programs)
 	s.warnOfNamesakes(solved.set)
-	for _, difference := range buildDifferences(wanted.programs, solved.set) {
-		s.warn("%s", difference)
-	}
-	if scarce := s.selected(func(p program) bool { return !p.goesWithJob() && p.mayBeMissing() }); len(scarce) > 0 {
+	wanted.warnOfBuilds(solved)
+	if scarce := s.selected(func(p program) bool { return !p.goesWithJob() && p.mayBeMissing() && !isPersonal(p.path) }); len(scarce) > 0 {
 		s.hint(describeScarce(scarce), s.plan(ctx, slices.Concat(wanted.programs, scarce)).remedy(ctx))
 	}
 	return solved.Choice, context.Cause(ctx)
@@ -96,7 +96,8 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 	s := newSurvey(ctx, spec, o)
 	s.reportVersions(s.listed, nil)
 	s.warnOfNamesakes(s.listed)
-	wanted := s.plan(ctx, s.selected(func(p program) bool { return p.isInEnvironment() || p.mayBeMissing() }))
+	wanted := s.plan(ctx, s.selected(func(p program) bool { return p.isInEnvironment() || p.mayBeMissing() && !isPersonal(p.path) }))
+	s.warnOfPersonalPrograms(ctx, wanted, s.listed)
 	if len(wanted.programs)+len(wanted.failed)+len(wanted.preferred) == 0 {
 		return context.Cause(ctx)
 	}
@@ -104,7 +105,8 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 	switch own := filter(slices.Concat(wanted.programs, wanted.failed), program.isInEnvironment); {
 	case ctx.Err() != nil:
 	case len(own) > 0:
-		s.Notify(notice.Warningf("the PCs run their own %s, without the packages of %s", namesOf(own), own[0].environmentDir()).WithHint(remedy))
+		s.Notify(notice.OtherProgram.About(own[0].name).Newf("the PCs run their own %s, not that of %s", namesOf(own), own[0].environmentDir()).
+			WithHint(remedy))
 	case len(wanted.programs) > 0:
 		s.hint(describeScarce(wanted.programs), remedy)
 	default:
@@ -132,47 +134,46 @@ func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Opti
 	return wanted.remedy(ctx)
 }
 
-func (s *survey) warn(format string, args ...any) {
-	s.Notify(notice.Warningf(format, args...))
-}
-
 func (s *survey) hint(reason, remedy string) { s.Notify(notice.Hintf("%s: %s", reason, remedy)) }
 
-// warnOfPersonalPrograms names the programs that the user has installed in a way that no rule covers.
-func (s *survey) warnOfPersonalPrograms(declined []program) {
-	isUncovered := func(p program) bool { return p.origin == fromPC || p.origin == fromTable && !p.isOnNoPC() }
-	for _, p := range append(s.selected(isUncovered), declined...) {
-		if isPersonal(p.path) && s.ProjectFile == "" {
-			remedy := "send a program in this folder by its relative path, or install it with -p"
-			if len(p.packages) > 0 {
-				remedy = "choose a version with -p"
-			}
-			s.warn("the PCs run their own %s, not %s: %s", p.name, p.path, remedy)
+// warnOfPersonalPrograms names the programs that the user has installed in a way that no rule covers. set has the job's packages.
+func (s *survey) warnOfPersonalPrograms(ctx context.Context, w *plan, set environment.Set) {
+	for _, p := range s.selected(func(p program) bool { return !w.covers(p) }) {
+		isSent := slices.ContainsFunc(s.spec.Inputs, func(input string) bool { return path.Base(input) == p.name })
+		topic, remedy := notice.OtherProgram.About(p.name), "copy it into this folder and call it as ./"+p.name+", or "+s.listHint()
+		switch {
+		case isPython(p.name) && p.origin == fromPC && set.Versions["python"] != "" && w.python == nil:
+			s.Notify(topic.Newf("the job's other software brings a %s without your packages", p.name).
+				WithHint("activate a venv, or write /usr/bin/python3 for the PCs' own"))
+			continue
+		case !isPersonal(p.path) || isSent || set.Versions[p.name] != "":
+			continue
+		case isPython(p.name):
+			remedy = "activate a venv, or " + s.listHint() + ", including python"
+		case p.origin == fromTable:
+			remedy = s.plan(ctx, append(slices.Clone(w.programs), p)).remedy(ctx)
+		case p.conda != nil && p.origin == fromPC: // One of systemUtilities.
+			topic, remedy = notice.MayDiffer, "if its version matters, "+s.listHint()
+		case slices.Contains(installers, p.name) && len(s.spec.Followed().Activated) > 0: // The job's packages are active without it.
+			continue
+		case s.ProjectFile == "" && slices.ContainsFunc(s.listed.Requested, func(name string) bool { return name != "python" }):
+			topic, remedy = notice.Unknown, "unless one of the job's packages has it, "+remedy
 		}
-	}
-}
-
-// warnOfReplacedPython warns if another program's dependency hides the Python of the PCs, with its packages.
-func (s *survey) warnOfReplacedPython(solved solution) {
-	if solved.set.Versions["python"] == "" || solved.Python.Python != "" {
-		return
-	}
-	for _, p := range s.selected(func(p program) bool { return p.origin == fromPC && isPython(p.name) }) {
-		s.warn("the job's other software brings a %s without your packages: activate a venv, or write /usr/bin/python3 for the PCs' own", p.name)
+		s.Notify(topic.Newf("the PCs run their own %s, not %s", p.name, p.path).WithHint(remedy))
 	}
 }
 
 // warnOfFailure records that some programs stay here.
 func (w *plan) warnOfFailure(programs []program, err error) {
-	subject := "the packages"
+	topic, subject := notice.OtherPackage.About("all"), "the packages"
 	if own := filter(programs, program.isInEnvironment); len(own) > 0 {
 		subject += " of " + own[0].environmentDir()
 	}
 	if len(programs) > 0 {
-		subject = fmt.Sprintf("the PCs run their own %s, because %s", namesOf(programs), subject)
+		topic, subject = notice.OtherProgram.About(programs[0].name), fmt.Sprintf("the PCs run their own %s, because %s", namesOf(programs), subject)
 	}
 	w.failed = append(w.failed, programs...)
-	w.note(notice.Warningf("%s cannot be sent: %s", subject, oneLine(err)).WithHint(cmp.Or(jobs.HintOf(err), w.listHint())))
+	w.note(topic.Newf("%s cannot be sent: %s", subject, oneLine(err)).WithHint(cmp.Or(jobs.HintOf(err), w.listHint())))
 }
 
 func oneLine(err error) string {

@@ -61,16 +61,16 @@ func choose(t *testing.T, r row, o Options) string {
 }
 
 func TestChooseTools(t *testing.T) {
-	const ofPCs = "warning: the PCs run their own ffmpeg, not …\nsoftware: the PCs' own ffmpeg (you have 5.1.6)\n"
+	const ofPCs = "risk: the PCs run their own ffmpeg, not …\nhint: add -p ffmpeg=5.1; conda-forge's ffmpeg …\nsoftware: the PCs' own ffmpeg (you have 5.1.6)\n"
 	check(t, []row{
-		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\nwarning: conda-forge's ffmpeg …\n[ffmpeg=5.1]"},
+		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\nrisk: conda-forge's ffmpeg …\nhint: … add -p ffmpeg=5.1\n[ffmpeg=5.1]"},
 		{command: "gmx", want: "software: gromacs 2026.3\n[gromacs]"},
 		{command: "ffmpeg", count: onAll, want: ofPCs + "[]"},
-		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs: add -p ffmpeg=5.1; conda-forge's ffmpeg …\n[]"},
-		{command: "gmx", count: withOldPC, want: "warning: … gmx, not …\nhint: the PCs may lack gmx: add -p gromacs\n[]"},
+		{command: "lame", count: onSome, want: "hint: lame is missing on 2 of 3 PCs: add -p lame; conda-forge's LAME …\n[]"},
+		{command: "gmx", count: withOldPC, want: "risk: … gmx, not …\nhint: add -p gromacs\n[]"},
 		{command: "if type lame; then lame; fi", want: "hint: no PC has lame: add -p lame; conda-forge's LAME …\n[]"},
 		{command: "/usr/bin/ffmpeg; gromacs; echo gmx", want: "[]"},
-		{command: "pandoc", want: "warning: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
+		{command: "pandoc", want: "risk: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
 		{command: "gmx; ffmpeg", packages: "ffmpeg", want: "software: gromacs 2026.3, ffmpeg 9.0 (you have 5.1.6)\n[gromacs]"},
 	}, choose)
 }
@@ -87,7 +87,7 @@ func TestChooseCondaEnvironment(t *testing.T) {
 		{command: "./old", want: "cannot choose …\nsoftware from …: python 3.9.1, …\n[kernel==1.0 python==3.9.1 runner==1.0 numpy==1.0]", files: map[string]string{
 			"old": "#!/usr/bin/env python", "../conda/bin/python": "#!/bin/sh\nexit 1", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
 		}},
-		{command: "runner; ./plain", want: "warning: … brings a python3 without your packages…\nsoftware …\n[…]", files: map[string]string{
+		{command: "runner; ./plain", want: "risk: … brings a python3 without your packages\nhint: …\nsoftware …\n[…]", files: map[string]string{
 			"plain": "#!/usr/bin/env python3", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
 		}},
 		{command: "papermill a.ipynb", packages: "numpy", want: "software …\n[papermill==1.0 ipykernel==1.0]", files: map[string]string{
@@ -98,13 +98,13 @@ func TestChooseCondaEnvironment(t *testing.T) {
 			"../conda/bin/Rscript": "#!/bin/sh\nexec \"${0%/*}/../../bin/Rscript\"", meta + "r-yaml-2.4-0.json": `{"channel": "defaults"}`,
 			meta + "r-base-4.2.2-0.json": `{"channel": "defaults", "files": ["bin/Rscript"]}`,
 		}},
-		{command: "xz", want: "warning: the PCs run their own xz, not …\n[]"},
+		{command: "xz", want: "note: the PCs run their own xz, not …\nhint: …\n[]"},
 		{command: "runner", files: map[string]string{meta + "big-1-0.json": `{"size": 1073741825}`}, want: "… more than 1 GiB" + alone},
 		{command: "runner", files: map[string]string{meta + "conda-1-0.json": "{}", "../conda/pkgs/a": ""}, want: "… base environment" + alone},
-		{command: "runner", files: map[string]string{meta + "rare-1-0.json": `{"channel": "defaults"}`}, want: "warning: … cannot provide rare, …\n" + whole},
-		{command: "runner", files: private, want: "warning: … public channel: office\nhint: …\n" + whole},
-		{command: "office", files: private, want: "warning: the PCs run their own office, … not from a public channel\nhint: …\n[]"},
-		{command: "runner", files: map[string]string{meta + "cut-1-0.json": "{"}, want: "warning: … conda's record of cut: …\nhint: …\n[]"},
+		{command: "runner", files: map[string]string{meta + "rare-1-0.json": `{"channel": "defaults"}`}, want: "risk: … cannot provide rare, …\nhint: … add -p kernel==1.0,runner==1.0,numpy==1.0; …\n" + whole},
+		{command: "runner", files: private, want: "risk: … public channel: office\nhint: …\n" + whole},
+		{command: "office", files: private, want: "risk: the PCs run their own office, … not from a public channel\nhint: …\n[]"},
+		{command: "runner", files: map[string]string{meta + "cut-1-0.json": "{"}, want: "risk: … conda's record of cut: …\nhint: …\n[]"},
 	}, choose)
 }
 
@@ -112,32 +112,31 @@ func TestChoosePython(t *testing.T) {
 	check(t, []row{
 		{command: "f2py", want: "software from …/venv: numpy 1.0, python 3.…\n[python=3.… numpy==1.0]"},
 		{command: "python fit.py; python3.99 fit.py", want: "software …\n[python=3.… numpy==1.0]"},
-		{command: "stray fit.py", want: "warning: the PCs run their own stray, not …\n[]"},
-		{command: "python3 -m json", want: "no known import needs …\n[]"},
+		{command: "stray fit.py", want: "risk: the PCs run their own stray, not …\nhint: … ./stray, …\n[]"},
+		{command: "python3 -m json", want: "software from …/venv: python 3.…\n[python=3.…]"},
 		{command: "python fit.py; gmx", want: "software from …/venv: python 3.…, gromacs 2026.3, numpy 1.0\n[python=3.… gromacs numpy==1.0]"},
-		{command: "python fit.py; gmx", count: onSome, want: "warning: … gmx, not …\nsoftware …\nhint: …: add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
-		{command: "python fit.py; pandoc", want: "warning: the PCs run their own pandoc, …\nhint: …\nsoftware …\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; gmx", count: onSome, want: "risk: … gmx, not …\nhint: add -p python=3.…,gromacs,numpy==1.0\nsoftware …\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; pandoc", want: "risk: the PCs run their own pandoc, …\nhint: …\nsoftware …\n[python=3.… numpy==1.0]"},
 	}, choose)
 }
 
 func TestChooseR(t *testing.T) {
-	const otherR = "warning: conda-forge's R …\n"
 	staleLock := map[string]string{"renv.lock": `{"R": {"Version": "4.2.2"}, "Packages": {"yaml": {"Version": "2.4", "Repository": "CRAN"},
 		"unused": {"Version": "1.0", "Repository": "CRAN"}}}`}
 	patchedYAML := map[string]string{"../library/yaml/DESCRIPTION": rDescription("yaml", "2.3.7\nRemoteType: local")}
 	check(t, []row{
-		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n" + otherR + "[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
-		{command: "Rscript fit.R", count: onAll, want: "warning: … Rscript, not …\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
-		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n" + otherR + "[r-base==4.2.2 r-data.table r-bit64==1.0]"},
-		{command: "Rscript -e '.libPaths(lib)'", want: "warning: … its own R library, …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
-		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n" + otherR + "[r-base==4.2.2]"},
-		{command: "Rscript -e 'library(yaml)'", files: staleLock, want: "software: r-base 4.2.2, r-yaml 2.3.7 (renv.lock has 2.4)\n" + otherR + "[r-base==4.2.2 r-yaml==2.3.7]"},
-		{command: "Rscript --vanilla -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "software: r-base 4.2.2\n" + otherR + "[r-base==4.2.2]"},
-		{command: "Rscript -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "warning: .Rprofile chooses …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
-		{command: "Rscript -e 'library(unused)'", files: staleLock, want: "software: …\n" + otherR + "[r-base==4.2.2 r-unused==1.0]"},
-		{command: "Rscript -e 'yaml::f()'", files: patchedYAML, want: "warning: … your R package yaml (from a local folder or file), …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
-		{command: "Rscript fit.R", files: patchedYAML, count: onAll, want: "warning: … Rscript, not …\nsoftware: …\nwarning: the PCs load their own …: yaml (from …)\nhint: …\n[]"},
-		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "warning: cannot tell which package …\nsoftware: …\n" + otherR + "[r-base==4.2.2]"},
+		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
+		{command: "Rscript fit.R", count: onAll, want: "risk: … Rscript, not …\nhint: add -p r-base==4.2.2,r-yaml==2.3.7,r-mass=7\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
+		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n[r-base==4.2.2 r-data.table r-bit64==1.0]"},
+		{command: "Rscript -e '.libPaths(lib)'", want: "note: … its own R library, …\nsoftware: …\n[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(ours)'", want: "risk: … your R package ours (from GitHub), …\nhint: …\nsoftware: r-base 4.2.2\n[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(yaml)'", files: staleLock, want: "software: r-base 4.2.2, r-yaml 2.3.7 (renv.lock has 2.4)\n[r-base==4.2.2 r-yaml==2.3.7]"},
+		{command: "Rscript --vanilla -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "software: r-base 4.2.2\n[r-base==4.2.2]"},
+		{command: "Rscript -e 1", files: map[string]string{".Rprofile": ".libPaths('lib')"}, want: "note: .Rprofile chooses …\nsoftware: …\n[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(unused)'", files: staleLock, want: "software: …\n[r-base==4.2.2 r-unused==1.0]"},
+		{command: "Rscript -e 'yaml::f()'", files: patchedYAML, want: "risk: … your R package yaml (from a local folder or file), …\nhint: …\nsoftware: …\n[r-base==4.2.2]"},
+		{command: "Rscript fit.R", files: patchedYAML, count: onAll, want: "risk: … Rscript, not …\nhint: …\nsoftware: …\nrisk: the PCs load their own …: yaml (from …)\nhint: …\n[]"},
+		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "note: cannot tell which package …\nsoftware: …\n[r-base==4.2.2]"},
 	}, choose)
 	check(t, []row{
 		{command: "Rscript -e 'library(noSuch)'", want: "conda-forge cannot provide the R package noSuch; nothing was sent\n… add -p r-base==4.2.2; …"},
@@ -148,13 +147,20 @@ func TestChooseR(t *testing.T) {
 }
 
 func TestReview(t *testing.T) {
+	personal := map[string]string{"../bin/mine": ""}
 	check(t, []row{
-		{command: "python3 fit.py", want: "warning: the PCs run their own python3, without … …/venv\nhint: add to job.yaml: packages: [python=3.…, numpy==1.0]"},
-		{command: "python3 -m json; /usr/bin/python3 -c 'import numpy'"},
+		{command: "python3 fit.py", want: "risk: the PCs run their own python3, not that of …/venv\nhint: add to job.yaml: packages: [python=3.…, numpy==1.0]"},
+		{command: "python3 -m json", want: "risk: …\nhint: add to job.yaml: packages: [python=3.…]"},
+		{command: "/usr/bin/python3 -c 'import numpy'"},
 		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "software: python 3.12…, numpy 2.0 (you have 1.0)"},
-		{command: "runner", want: "warning: …\nhint: add to job.yaml: packages: [kernel==1.0, runner==1.0, numpy==1.0]"},
-		{command: "gmx", want: "hint: no PC has gmx: add to job.yaml: packages: [gromacs]"},
-		{command: "gmx", count: onAll},
+		{command: "runner", want: "risk: …\nhint: add to job.yaml: packages: [kernel==1.0, runner==1.0, numpy==1.0]"},
+		{command: "lame", want: "hint: no PC has lame: add to job.yaml: packages: [lame]; …"},
+		{command: "lame", count: onAll},
+		{command: "gmx", count: onAll, want: "risk: … gmx, not …\nhint: add to job.yaml: packages: [gromacs]"},
+		{command: "mine", files: personal, want: "risk: the PCs run their own mine, not …/bin/mine\nhint: … ./mine, …"},
+		{command: "mine", files: personal, packages: "python=3.12", want: "software: …\nrisk: … mine, not …\nhint: …"},
+		{command: "mine", files: personal, packages: "kernel", want: "software: …\nnote: … mine, not …\nhint: unless …"},
+		{command: "kernel", files: map[string]string{"../bin/kernel": ""}, packages: "kernel", want: "software: …"},
 		{command: "ffmpeg", packages: "ffmpeg", want: "software: ffmpeg 9.0 (you have 5.1.6)"},
 		{command: "Rscript fit.R", packages: "r-base, r-mass", want: "software: …\nhint: …: add to packages in job.yaml: r-yaml==2.3.7"},
 	}, func(t *testing.T, r row, o Options) string {
@@ -164,7 +170,7 @@ func TestReview(t *testing.T) {
 }
 
 func TestNamesakesAndProjectFiles(t *testing.T) {
-	const replaced = "software: …\nwarning: the units get public packages in place of yours, which may be other code: "
+	const replaced = "software: …\nrisk: the units get public packages in place of yours, which may be other code: "
 	review := func(t *testing.T, r row, o Options) string {
 		must(t, Review(t.Context(), load(t, r.command, r.packages), o))
 		return ""
@@ -185,7 +191,8 @@ func TestNamesakesAndProjectFiles(t *testing.T) {
 	check(t, []row{
 		{command: "python3 -V", packages: "python=3.99", want: "software: python 3.99 (you have 3.…)"},
 		{command: "python3 fit.py", packages: "python=3.12, numpy=1.0", want: "software: …"},
-		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "warning: requirements.txt gives other versions than …/venv has, …numpy 2.0 (you have 1.0)"},
+		{command: "mine", packages: "kernel", files: map[string]string{"../bin/mine": ""}, want: "software: …\nrisk: … mine, not …\nhint: …"},
+		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "note: requirements.txt gives other versions than …/venv has, …numpy 2.0 (you have 1.0)"},
 	}, func(t *testing.T, r row, o Options) string {
 		o.ProjectFile = "requirements.txt"
 		return review(t, r, o)
@@ -203,7 +210,7 @@ func TestAWheelIsNoNamesake(t *testing.T) {
 
 func TestRemedy(t *testing.T) {
 	check(t, []row{
-		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt; conda-forge's R …"},
+		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt"},
 		{command: "/usr/bin/Rscript lib.R", want: "… write Rscript instead, …"},
 		{command: "sort; /usr/bin/ffmpeg"},
 	}, func(t *testing.T, r row, o Options) string {

@@ -42,12 +42,12 @@ func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
 		}
 		p := program{name: name, path: path, mayBeOptional: path == "" && hasShell}
 		if err := s.classify(ctx, &p); err != nil && ctx.Err() == nil {
-			s.warn("cannot tell which %s you have: %s", name, oneLine(err))
+			s.Notify(notice.Unknown.Newf("cannot tell which %s you have: %s", name, oneLine(err)))
 		}
 		s.programs = append(s.programs, p)
 	}
 	if err := s.surveyR(ctx); err != nil && ctx.Err() == nil {
-		s.warn("the job's R packages may differ from yours: %s", oneLine(err))
+		s.Notify(notice.MayDiffer.Newf("the job's R packages may differ from yours: %s", oneLine(err)))
 	}
 	s.countPCs(ctx)
 	return s

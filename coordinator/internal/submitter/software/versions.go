@@ -148,7 +148,7 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 	}
 	items := strings.Join(slices.Concat(ofPCs, s.own.describe(names, set.Versions)), ", ")
 	if dir := s.environmentThatDisagrees(); dir != "" {
-		s.warn("%s gives other versions than %s has, unless you pin yours there: %s", s.ProjectFile, dir, items)
+		s.Notify(notice.MayDiffer.Newf("%s gives other versions than %s has, unless you pin yours there: %s", s.ProjectFile, dir, items))
 	} else if items != "" {
 		s.Notify(notice.Infof("%s: %s", heading, items))
 	}

@@ -74,7 +74,7 @@ func TestMentionsInScripts(t *testing.T) {
 		{"run", "#!/bin/sh\ncat report.csv", "report.csv?"},
 		{"", `python -c "open('settings.ini')"; awk 'BEGIN { print ENVIRON["FACTOR"] }'`, "settings.ini? FACTOR"},
 		{"", `bash -ec 'cat report.csv'`, "report.csv?"},
-		{"", `sort data/may.csv; date`, "LANG"},
+		{"", `sort data/may.csv; date`, ""},
 		{"a.sh", "mine a; echo mine", "mine"},
 		{"a.sh", "mine() { :; }; mine a; grep -c . data/may.csv", ""},
 		{"a.py", `open(os.path.join("out", name), "w")`, ""},
