@@ -129,7 +129,7 @@ func TestPythonPackageReplacesItsNamesake(t *testing.T) {
 		t.Errorf("a needless warning:\n%s", f.log)
 	}
 	f.Pip = []string{"ninja"}
-	f.expect(t, "ninja-1.0 python-3.12.4", "warning: the conda package for ninja is not a Python package")
+	f.expect(t, "ninja-1.0 python-3.12.4", "note: the conda package for ninja is not a Python package")
 }
 
 func TestIncompleteSolutionIsRetriedOnce(t *testing.T) {

@@ -50,11 +50,12 @@ var commandDependencies = []dependency{
 	depends(`^(java) `, useVariable, "CLASSPATH", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS"),
 	depends(`^(gdal\w*|ogr\w*)(?:\.py)? `, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
 	depends(`^(Rscript|R) `, useName, ".Rprofile", ".Renviron"),
-	// Commands that only copy or set times and permissions, such as tar and chmod, change no file's contents or output.
-	depends(`^(ls) (?:.* )?-[A-Za-z]*[lt]|^(date) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
-	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t `, useAttribute, fileTimes),
+	// Commands that only copy times and permissions, such as tar and rsync, are harmless.
+	depends(`^(ls) (?:.* )?-[A-Za-z]*[lt]|^(date|touch) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
+	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t |^(touch) (?:.* )?-[dt]`, useAttribute, fileTimes),
 	depends(`^(stat) (?:[^%]*$|.*%[-\d.]*[w-zW-Z])`, useAttribute, fileTimes),
-	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) `, useAttribute, filePermissions),
+	// The executable bit travels, so chmod +x and chmod 755 work.
+	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) |^(chown|chgrp) |^(chmod) (?:-R )?(?:[ugoa]*(?:[-=][rwx]|\+[rwx]*[rwst])|0?[0-6]\d\d |0?7[0-46]\d )`, useAttribute, filePermissions),
 }
 
 // pythonDependencies apply to every command that runs Python.
@@ -69,8 +70,8 @@ var codeDependencies = []dependency{
 	depends(`\b(osgeo|rasterio|fiona|geopandas|terra)\b`, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
 	depends(`\b(hash)\(`, useVariable, "PYTHONHASHSEED"),
 	depends(`\b(strxfrm|strcoll)\(`, useLocale, collation),
-	depends(`\b(get[cm]time|st_[cm]time(?:_ns)?|st_birthtime|file\.mtime)\b`, useAttribute, fileTimes),
-	depends(`\b(st_uid|st_gid|S_IMODE|filemode)\b[^=]`, useAttribute, filePermissions),
+	depends(`\b(get[cm]time|st_[cm]time(?:_ns)?|st_birthtime|utime|file\.mtime)\b`, useAttribute, fileTimes),
+	depends(`\b(st_uid|st_gid|S_IMODE|filemode)\b[^=]|\b(chmod)\(.*\b0o?[0-6]\d\d\b`, useAttribute, filePermissions),
 }
 
 // rDependencies match an R script, in addition to codeDependencies.

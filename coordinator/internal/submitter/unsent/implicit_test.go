@@ -46,11 +46,15 @@ func TestImplicitDependencies(t *testing.T) {
 		{"", "", "find a -mtime -1", fileTimes},
 		{"", "", "ls -t", fileTimes},
 		{"", "", "cp -u a b", fileTimes},
-		{"", "", "tar czf a b; zip a b; cp -p a b; rsync -a a b; make; touch -r a b; chmod 600 a; chown b a; ls -1 a", ""},
+		{"", "", "tar czf a b; zip a b; cp -p a b; rsync -a a b; make; ls -1 a", ""},
+		{"", "", "touch -r a b", fileTimes},
+		{"", "", "chmod 600 a", filePermissions},
+		{"", "", "chmod -x a", filePermissions},
+		{"", "", "chmod -R go+r a", filePermissions},
 		{"", "", "find a -perm 600", filePermissions},
 		{"", "a.py", "max(files, key=os.path.getmtime)", fileTimes},
-		{"", "a.py", "stat.S_IMODE(mode)", filePermissions},
-		{"", "a.py", "path.chmod(0o600); os.utime(a); path.stat().st_size; basicConfig(filemode='w')", ""},
+		{"", "a.py", "path.chmod(0o600)", filePermissions},
+		{"", "a.py", "path.chmod(0o755); path.stat().st_size; basicConfig(filemode='w')", ""},
 	} {
 		if got := findWithLocale(Job{Dir: dir, Scripts: []Script{{c.name, c.text}}}, parseEnvironment(strings.Fields(c.env))); got != c.want {
 			t.Errorf("%s with %s: got %q, want %q", c.text, c.env, got, c.want)

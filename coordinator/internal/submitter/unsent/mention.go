@@ -17,7 +17,7 @@ const (
 	useVariable             // the text is the name of a variable that it reads
 	useLocale               // the text is a category of the locale that it follows
 	useLanguage             // the same, for formats that are equal in English and C
-	useAttribute            // the text names an attribute of files that it reads
+	useAttribute            // the text names an attribute of files that it reads or sets
 )
 
 // mention is a text in a script that may name a file or a variable.
