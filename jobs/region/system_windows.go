@@ -33,7 +33,7 @@ func UnitZone(zone string) string {
 func SystemLocale() string {
 	var name [85]uint16 // LOCALE_NAME_MAX_LENGTH
 	get := windows.NewLazySystemDLL("kernel32.dll").NewProc("GetUserDefaultLocaleName")
-	if length, _, _ := get.Call(uintptr(unsafe.Pointer(&name)), uintptr(len(name))); length <= 1 {
+	if length, _, _ := get.Call(uintptr(unsafe.Pointer(&name)), uintptr(len(name))); length <= 1 { //nolint:gosec // The call fills name.
 		return ""
 	}
 	return strings.ReplaceAll(windows.UTF16ToString(name[:]), "-", "_") + ".UTF-8"

@@ -37,7 +37,7 @@ func Zone() (string, error) {
 // zoneInFile returns the name of the zone that a file links to, or of which it is a copy. If the database in a folder has no such zone,
 // the result is the rule at the file's end, which describes only the present.
 func zoneInFile(path, folder string) (zone string, _ error) {
-	data, err := os.ReadFile(path)      //nolint:gosec // The user's own TZ names it.
+	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) { // The C library then uses UTC.
 		return "UTC", nil
 	} else if err != nil {
