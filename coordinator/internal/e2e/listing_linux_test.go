@@ -57,7 +57,7 @@ func TestAgentsOnSeparateDisksListInOneOrder(t *testing.T) {
 	diskOrders := map[string]bool{}
 	for _, paused := range g.agents {
 		g.must("gridagent", "pause", "--state", paused.state)
-		id := g.submit(g.nativeJob("without-"+paused.name, "sh list.sh", 1, "inputs: [texts, src]"))
+		id := g.submit(g.nativeJob("without-"+paused.name, "sh list.sh", 1, "inputs: [texts, src]\naccept_risks: 'missing:*'"))
 		diskOrder, got, _ := strings.Cut(g.must("gridctl", "results", id.String(), "--wait", "--concat").stdout, "\n")
 		if want := strings.Repeat(strings.Join(names, " ")+"\n", 5); got != want {
 			t.Errorf("while %s is paused: got\n%swant\n%s", paused.name, got, want)

@@ -35,7 +35,7 @@ var (
 	placeholder  = regexp.MustCompile(`\bWORD\b`)
 	anyMark      = regexp.MustCompile(`MARK[0-9a-f]{16}`)
 	summaryLine  = regexp.MustCompile(`(?m)^(idlegrid: )?sending .*all machines of the grid.*$`)
-	warningLine  = regexp.MustCompile(`(?m)^.*[wW]arning: .*\n`)
+	warningLine  = regexp.MustCompile(`(?m)^.*([wW]arning|note): .*\n`)
 	progressLine = regexp.MustCompile(`(?m)^(\d+ of \d+ units?, |solving |downloading |uploading|reading the job's files|packing small files).*\n`)
 )
 

@@ -84,7 +84,7 @@ func TestProjectIsSubmittedAgain(t *testing.T) {
 
 	write("job.yaml", job+"outputs: ['*.csv']\n")
 	const omission = `outputs "*.csv" matches no file; not in outputs: "counts/a.csv"`
-	g.inProject(0, "submit", "job.yaml", "--wait").says(t, omission)
+	g.inProject(1, "submit", "job.yaml", "--wait").says(t, omission, "run the job again with --replace")
 	g.inProject(0, "status", "count").says(t, omission)
 
 	write("job.yaml", job+"outputs: [counts]\nrequired_outputs: [counts/*.csv]\n")
@@ -130,8 +130,8 @@ func TestParallelDeliversOutputAndFiles(t *testing.T) {
 	if got := g.read("project", "t.csv"); got != "unit,arg,n\n0,5,5\n1,6,6\n" {
 		t.Errorf("the table is %q", got)
 	}
-	g.inProject(2, "parallel", "--local", "--table", "bytes.csv", `echo note {} >&2; printf '\377'`, ":::", "1").
-		says(t, "note 1\n", "bytes.csv lacks some bytes", "results stay in parallel-results-")
+	g.inProject(1, "parallel", "--local", "--table", "bytes.csv", `echo note {} >&2; printf '\377'`, ":::", "1").
+		says(t, "note 1\n", "bytes.csv would lack some bytes", "results stay in parallel-results-")
 	g.inProject(2, "parallel", "-X", "echo", ":::", "a").says(t, "does not support the option -X", "-N gives")
 	g.inProject(0, append([]string{"parallel", "--save", "job.yaml"}, args...)...)
 	g.inProject(1, append([]string{"parallel", "--save", "job.yaml"}, args...)...).says(t, "job.yaml exists")

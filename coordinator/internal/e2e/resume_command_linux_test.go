@@ -110,7 +110,7 @@ func TestKilledOneLinerResumesLikeGNUParallel(t *testing.T) {
 }
 
 // Only the first unit lacks the file, and the killed command has already downloaded its result.
-func TestResumeRepeatsTheWarningAboutAMissingFile(t *testing.T) {
+func TestResumeFindsTheRiskOfAUnitThatWasDownloaded(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	g := nativeGrid(t, 2)
@@ -121,9 +121,10 @@ func TestResumeRepeatsTheWarningAboutAMissingFile(t *testing.T) {
 	})
 	id := strings.TrimSpace(g.inProject(0, "status", "-o", "name").stdout)
 	g.inProject(0, "cancel", id)
-	if out := g.inProject(3, "resume", id); !strings.Contains(out.stderr, "--input rates.ini") {
-		t.Errorf("there is no warning:\n%s", out.stderr)
+	if out := g.inProject(1, "resume", id); !strings.Contains(out.stderr, "--input rates.ini") {
+		t.Errorf("there is no repair:\n%s", out.stderr)
 	}
+	g.inProject(3, "resume", id, "--accept-risk", "missing:rates.ini")
 }
 
 // resumeInCmd kills a one-line job of cmd.exe, and resumes it from another folder.

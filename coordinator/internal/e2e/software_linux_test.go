@@ -34,6 +34,7 @@ func (d *daemon) hidePrograms(names ...string) {
 // workload is a command that needs software of the analyst. Its scripts run in bash, with $prefix as the folder of the packages.
 type workload struct {
 	name, packages, install, command, result, software string
+	flags                                              string
 	files                                              map[string]string
 }
 
@@ -56,7 +57,7 @@ func workloads() []workload {
 	inVenv := notebook
 	inVenv.name, inVenv.install = "notebook in a venv", enterVenv+"; cp $prefix/bin/papermill ../venv/bin"
 	return []workload{notebook, inVenv, {
-		name: "audio", packages: "ffmpeg=7.1", software: "software: ffmpeg 7.1",
+		name: "audio", packages: "ffmpeg=7.1", flags: "--accept-risk build:ffmpeg ", software: "software: ffmpeg 7.1",
 		install: linkTools + "; for n in 1 2; do [ -f $n.wav ] || ffmpeg -f lavfi -i sine=${n}00:d=1 $n.wav; done",
 		command: "ffmpeg -v error -i {}.wav out{}.flac", result: "sha256sum out?.flac",
 	}, {
@@ -101,10 +102,9 @@ func TestSoftwareGoesWithTheJob(t *testing.T) {
 			run := w.start(t)
 			direct := run("for n in 1 2; do " + strings.ReplaceAll(w.command, "{}", "$n") + "; done\n" + w.result).stdout
 			for repetition := range 2 {
-				out := run("gridctl parallel " + w.command + " ::: 1 2\n" + w.result)
-				hasOtherWarning := strings.Count(out.stderr, "warning: ") > strings.Count(out.stderr, "warning: conda-forge's ")
-				if out.says(t, w.software); out.stdout != direct || direct == "" || hasOtherWarning {
-					t.Errorf("got %q, want %q without a warning other than the table's\n%s", out.stdout, direct, out.stderr)
+				out := run("gridctl parallel " + w.flags + w.command + " ::: 1 2\n" + w.result)
+				if out.says(t, w.software); out.stdout != direct || direct == "" || strings.Contains(out.stderr, "warning: ") {
+					t.Errorf("got %q, want %q without a warning\n%s", out.stdout, direct, out.stderr)
 				}
 				if repetition > 0 && (strings.Contains(out.stderr, "solving") || strings.Contains(out.stderr, "downloading")) {
 					t.Errorf("the repetition prepared its packages again:\n%s", out.stderr)

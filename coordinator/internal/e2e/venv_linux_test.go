@@ -56,8 +56,8 @@ func TestScriptGetsThePackagesOfItsVenv(t *testing.T) {
 		{"gridctl parallel" + token + " ::: 'python -m optional' 'python -m fit 4' 'python3 -m fit 5 | cat'", direct, "your copy of office-rates"},
 		{"gridctl parallel --save fit.yaml" + line + "; deactivate; gridctl submit fit.yaml --wait >&2; cat *-results/units/*/stdout", direct, "fit-packages/¦save it again"},
 		{
-			`XDG_CACHE_HOME=$PWD/.empty PATH=$VIRTUAL_ENV/bin "$(type -P gridctl)" parallel python3 optional.py ::: 1`, "without rates\n",
-			"warning: the PCs run their own python3, because¦micromamba is needed",
+			`XDG_CACHE_HOME=$PWD/.empty PATH=$VIRTUAL_ENV/bin "$(type -P gridctl)" parallel python3 optional.py ::: 1 || echo $?`, "1\n",
+			"--accept-risk program:python3¦the PCs run their own python3, because¦micromamba is needed",
 		},
 	} {
 		out := inVenv(c.script)
