@@ -87,6 +87,8 @@ type Argument struct {
 	IsPassedOn bool
 	// IsNested is set within the code of sh -c or eval.
 	IsNested bool
+	// FollowsCd is set if the script has changed its working directory.
+	FollowsCd bool
 }
 
 // Read lists the calls and words of one shell script, up to its first syntax error. It opens no file, and includes functions that are

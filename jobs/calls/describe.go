@@ -84,7 +84,12 @@ func (r *reader) describe(node syntax.Node) {
 	}
 }
 
-func (r *reader) addWords(words ...Argument) { r.list.Words = append(r.list.Words, words...) }
+func (r *reader) addWords(words ...Argument) {
+	for _, word := range words {
+		word.FollowsCd = r.folder != nil
+		r.list.Words = append(r.list.Words, word)
+	}
+}
 
 func (r *reader) addVariable(node syntax.Node) {
 	if name, ok := node.(*syntax.Lit); ok && name != nil && r.lookup(name.Value) == nil {
@@ -100,7 +105,7 @@ func (r *reader) describeCommand(args []*syntax.Word) {
 	for _, c := range splitAtWrappers(texts) {
 		for i := range c.Arguments {
 			a := &c.Arguments[i] // The shell matches all of --option=*, which is no file's name.
-			a.IsGlob, a.IsNested = written[i].IsGlob && a.Value == a.Word, written[i].IsNested
+			a.IsGlob, a.IsNested, a.FollowsCd = written[i].IsGlob && a.Value == a.Word, written[i].IsNested, r.folder != nil
 		}
 		if slices.ContainsFunc(c.Arguments, func(a Argument) bool { return a.Role == Printed }) {
 			r.followPrinted(c)

@@ -22,12 +22,13 @@ const (
 
 // mention is a text in a script that may name a file or a variable.
 type mention struct {
-	script   string // see Script.Name
-	text     string
-	use      use
-	computed bool   // * stands for a part that is only known when the script runs
-	setsLang bool   // the script has set $LANG, which the other variables of the locale override
-	through  string // the program or function that reads it without naming it, if any
+	script    string // see Script.Name
+	text      string
+	use       use
+	computed  bool   // * stands for a part that is only known when the script runs
+	followsCd bool   // see calls.Argument
+	setsLang  bool   // the script has set $LANG, which the other variables of the locale override
+	through   string // the program or function that reads it without naming it, if any
 }
 
 func (m mention) reason() string {

@@ -12,6 +12,8 @@ import (
 var (
 	jqVariable   = regexp.MustCompile(`(?:\benv|\$ENV)\.(\w+)`)
 	readsFolders = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
+	// ownFolder matches the variables with which a script enters the job's folder.
+	ownFolder    = regexp.MustCompile(`\$\{?(0|BASH_SOURCE|SLURM_SUBMIT_DIR|PBS_O_WORKDIR|OLDPWD)`)
 	unknownParts = regexp.MustCompile(`\*?` + calls.Unknown + `+`)
 )
 
@@ -35,7 +37,13 @@ func shellMentions(script string) (mentions []mention) {
 			mentions = append(mentions, wordMention(word, useName))
 		}
 	}
-	return mentions
+	if ownFolder.MatchString(script) {
+		return mentions
+	}
+	// After cd, a listing or a glob without a folder concerns another folder than the job's.
+	return slices.DeleteFunc(mentions, func(m mention) bool {
+		return m.followsCd && m.use == useList && (path.Clean(m.text) == "." || !hasFixedPart(path.Clean(m.text)))
+	})
 }
 
 func commandMentions(c calls.Command) (mentions []mention) {
@@ -54,7 +62,7 @@ func commandMentions(c calls.Command) (mentions []mention) {
 	}
 	isOperand := func(a calls.Argument) bool { return !strings.HasPrefix(a.Word, "-") }
 	if c.SearchesCurrentFolder || program == "ls" && !slices.ContainsFunc(arguments, isOperand) {
-		mentions = append(mentions, mention{text: ".", use: useList})
+		mentions = append(mentions, mention{text: ".", use: useList, followsCd: first.FollowsCd})
 	}
 	return withoutOwnSettings(mentions, c)
 }
@@ -95,5 +103,5 @@ func wordMention(a calls.Argument, u use) mention {
 	if a.IsGlob {
 		u = useList
 	}
-	return mention{text: optionValue(unknownParts.ReplaceAllString(a.Word, "*")), use: u, computed: strings.Contains(a.Word, calls.Unknown)}
+	return mention{text: optionValue(unknownParts.ReplaceAllString(a.Word, "*")), use: u, computed: strings.Contains(a.Word, calls.Unknown), followsCd: a.FollowsCd}
 }

@@ -164,3 +164,20 @@ func TestCompanionsBehindALink(t *testing.T) {
 		t.Errorf("with a log beside the link: got %q", got)
 	}
 }
+
+func TestAListingAfterCdConcernsAnotherFolder(t *testing.T) {
+	dir := newFolder(t, "notes.txt data/a.csv runs/a/in.txt")
+	for script, want := range map[string]string{
+		`ls; cd "$1"`:                              ".",
+		`cd "$1" && ls && find . && grep -r x .`:   "",
+		`cd "$1"; for f in ./*.txt; do :; done`:    "",
+		`(cd "$1"; ls); cat *.txt`:                 "*.txt?",
+		`cd "$1"; cat data/*.csv`:                  "data/*.csv?",
+		`cd "$(dirname "$0")"; cat *.txt`:          "*.txt?",
+		`cd "$SLURM_SUBMIT_DIR" && find . -type f`: ".",
+	} {
+		if got := find(Job{Dir: dir, Scripts: []Script{{Name: "run.sh", Text: script}}}, nil); got != want {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+}
