@@ -1,6 +1,9 @@
 package notice
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // Topic is a kind of evidence that a job's results differ from those of a direct run.
 type Topic struct {
@@ -27,6 +30,8 @@ var (
 	TableHeader    = sorted(Risk, "table:header")      // a table's header looks like data
 	TableBytes     = sorted(Risk, "table:bytes")       // a table cannot hold some bytes of the output
 	OutdatedOutput = sorted(Risk, "printed:withdrawn") // printed output is no longer accepted
+	UnsentValue    = sorted(Risk, "value")             // Python calls lack a value or setting that the script has changed
+	KeptFile       = sorted(Risk, "kept")              // a script continues without a file that its Python calls wrote
 
 	Interpretation = sorted(Note, "interpretation") // gridctl may read a command, value or file otherwise than the user means it
 	Unknown        = sorted(Note, "unknown")        // gridctl cannot tell whether the job needs a file or package
@@ -54,6 +59,15 @@ func (t Topic) Newf(format string, args ...any) Notice {
 	n := newf(t.kind, format, args...)
 	n.Name = t.name
 	return n
+}
+
+// Sort sets the kind of a notice that another program has named after a topic, such as missing:.env.
+func (n *Notice) Sort() error {
+	prefix, _, _ := strings.Cut(n.Name, ":")
+	if n.Kind = kinds[prefix]; n.Kind == "" {
+		return fmt.Errorf("%.80q is not the name of a risk or note", n.Name)
+	}
+	return nil
 }
 
 // CutRisk splits the name of a risk to results, such as missing:.env. For any other name, topic is empty.

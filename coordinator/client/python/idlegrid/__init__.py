@@ -11,12 +11,13 @@ The package starts gridctl from PATH and uses its login. If joblib is installed,
 import importlib.util
 
 from ._decode import RemoteError, UntrustedResultError
-from ._errors import CallFailedError, GridError
+from ._errors import CallFailedError, GridError, RiskError
 from ._executor import Executor, forget
 from ._pool import AsyncResult, Pool
 from ._version import __version__
 
-__all__ = ["AsyncResult", "CallFailedError", "Executor", "GridError", "Pool", "RemoteError", "UntrustedResultError", "__version__", "forget"]
+__all__ = ["AsyncResult", "CallFailedError", "Executor", "GridError", "Pool", "RemoteError", "RiskError", "UntrustedResultError",
+           "__version__", "forget"]
 
 if importlib.util.find_spec("joblib") is not None:
     from ._joblib import register

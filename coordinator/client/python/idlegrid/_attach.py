@@ -33,7 +33,7 @@ class Lack(NamedTuple):
     reason: str
     option: str  # the option that sends it, or other advice
     value: str = ""  # for the option
-    is_observed: bool = False  # A trial run looked for it, and the reason is a sentence that names it.
+    topic: str = ""  # the name of this evidence, if that is not missing:NAME
 
 
 def _respell(companion: str, listed: str, given: str) -> str:
@@ -140,9 +140,9 @@ class Attacher:
     def check_argument(self, value: object, strings: set[str]) -> None:
         """Note an argument, or a string inside it, that is probably a label or a base for other paths, but names something here."""
         for word in sorted(word for word in strings if not looks_like_path(word) and word in self._entries):
-            self._lacks[Lack(word, "an argument without a dot or slash", "inputs", word)] = None
+            self._lacks[Lack(word, "an argument without a dot or slash", "inputs", word, "unknown")] = None
         if isinstance(value, Path) and self.for_path(value)[0] == ".":
-            self._lacks[Lack("the current folder", "an argument", "inputs", ".")] = None
+            self._lacks[Lack("the current folder", "an argument", "inputs", ".", "unknown")] = None
 
     def with_companions(self, real: Path, name: str, home: str) -> Attachment:
         """Attach a file whose absolute path here, with any links, is home."""
@@ -162,7 +162,7 @@ class Attacher:
             return None
         path = Path(text)
         if not os.path.exists(text):
-            if "*" in text and len(self.patterns) < 100:
+            if "*" in text and re.search(r"\w", text) and len(self.patterns) < 100:
                 self.patterns.add(text)
             if len(path.parts) < 2 or not os.path.isdir(path.parent) or path.parent == Path(path.anchor or "/"):
                 return None
@@ -211,7 +211,7 @@ class Attacher:
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):
-                self._lacks[Lack(name, "outside the current folder", "write files below the current folder")] = None
+                self._lacks[Lack(name, "outside the current folder", "write files below the current folder", topic="lost:files")] = None
         elif self._access.locate(path, hidden=True):
             self._lacks[Lack(name, "hidden", "inputs", name)] = None
         else:

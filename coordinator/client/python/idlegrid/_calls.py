@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ._decode import UntrustedResultError, decode
-from ._errors import CallFailedError, RemoteTraceback
+from ._errors import CallFailedError, RemoteTraceback, RiskError
 from ._failures import CallFuture, Failures
 from ._files import Attachment
 from ._pickling import Pickled, References
@@ -87,20 +87,25 @@ class Call:
             except (OSError, ValueError) as error:
                 self.fail(error)
 
-    def deliver(self, data: bytes, trusted: bool, keep: Callable[[Path, str, bytes], Path] | None = None) -> None:
-        """Complete the future with an encoded outcome. keep saves the pickle of a refused result."""
+    def deliver(self, data: bytes, trusted: bool, keep: Callable[[Path, str, bytes], Path] | None = None,
+                risk: RiskError | None = None) -> None:
+        """Complete the future with an encoded outcome. keep saves the pickle of a refused result, and risk replaces a value."""
         try:
             outcome = decode(data, self.function.find_own_class, trusted)
         except UntrustedResultError as error:
             if keep and error.pickled and not self.future.done():
                 self._keep(error, error.pickled, keep)
+            if risk:
+                error.add_note(str(risk))
             return self.fail(error.with_traceback(None))
         except ValueError as error:
             return self.fail(CallFailedError(f"the result of {self.describe()} cannot be read: {printable(str(error))}", "corrupt"))
         if outcome.error is not None:
-            cause = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + _hint(outcome.error))
+            cause = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + (str(risk or "") or _hint(outcome.error)))
             vars(BaseException)["__cause__"].__set__(outcome.error, cause)  # The class may be frozen.
             return self.fail(outcome.error)
+        if risk:
+            return self.fail(risk.replacing(lambda: outcome.value))
         with contextlib.suppress(InvalidStateError):
             self.future.set_result(outcome.value)
 

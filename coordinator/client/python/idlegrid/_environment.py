@@ -16,13 +16,14 @@ from types import ModuleType
 from ._distributions import write_archive
 from ._errors import GridError
 from ._imports import distributions_of, find_dependencies
-from ._notice import Notify, info, namesake_in, notice_of, warning
+from ._notice import evidence, info, namesake_in, notice_of
 from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, project_of_package, required_by
 from ._recent import RecentEnvironments
+from ._risks import Risks
 from ._runner import PACKAGES
 from ._server import Event, Server, error_of
 
-_COMPILED_HINT = 'send yours with wheels=, or accept that with packages=["{name}={version}"]'
+_COMPILED_HINT = 'send yours with wheels=, or choose conda-forge\'s with packages=["{name}={version}"]'
 _PACKAGE_HINT = ('hint: choose another version with packages=["NAME=1.2"], send a wheel with wheels=["wheels/*.whl"], '
                  'or use exclude=["NAME"] if the calls do not need it')
 
@@ -47,15 +48,15 @@ def _is_installed(pin: str) -> bool:
 class Environment:
     """The settings and packages of an executor's jobs. Packages are only added, so every job can run all earlier calls."""
 
-    def __init__(self, server: Server, notify: Notify, settings: dict[str, object], packages: list[str],
+    def __init__(self, server: Server, risks: Risks, settings: dict[str, object], packages: list[str],
                  wheels: list[Path], exclude: list[str]) -> None:
         if platform.python_implementation() != "CPython":
             raise GridError(f"the PCs run CPython, which cannot load functions from {platform.python_implementation()}")
-        self._server, self._notify = server, notify
+        self._server, self._notify, self._accepted = server, risks.notify, risks.accepted
         self._wheels = [wheel.resolve() for wheel in wheels]
         from_wheels = {project_of(wheel.name.partition("-")[0]) for wheel in self._wheels}
         skipped = set(map(project_of, [*packages, *exclude])).union(*map(distributions_of, exclude))
-        self._chooser = PackageChooser(notify, _COMPILED_HINT, from_wheels, skipped)
+        self._chooser = PackageChooser(risks.notify, _COMPILED_HINT, from_wheels, skipped)
         self._distributions: set[str] = set()
         self._imported: set[str] = set()
         self._checked_modules: set[str] = set()
@@ -87,18 +88,18 @@ class Environment:
                 self._distributions, self._imported = wanted, imported
             if self._copied and not modules <= self._checked_modules:
                 self._checked_modules |= modules
-                self._warn_of_undeclared(modules)
+                self._note_undeclared(modules)
 
-    def _warn_of_undeclared(self, modules: set[str]) -> None:
+    def _note_undeclared(self, modules: set[str]) -> None:
         """Adding these packages instead could fail, or send private ones, for calls that work without them."""
         try:
             imported = find_dependencies(modules, followed=self._copied).distributions
         except (GridError, OSError, RecursionError) as error:
-            return self._notify(warning(f"cannot check the imports of your copied packages: {error}"))
+            return self._notify(evidence("unknown", f"cannot check the imports of your copied packages: {error}"))
         provided = required_by({project_of_package(project_of(pin)) for pin in self._pins} | self._copied, set())
         if missing := sorted(imported - provided - self._chooser.skipped):
-            self._notify(warning(f"the PCs will not have {', '.join(missing)}, which your copied packages import but do not require",
-                                 "if the calls need such a package, import it inside their function"))
+            self._notify(evidence("unknown", f"the PCs will not have {', '.join(missing)}, which your copied packages import but do not require",
+                                  "if the calls need such a package, import it inside their function"))
 
     def _install(self, approve: Callable[[set[str]], None], pins: set[str], copied: set[str]) -> None:
         """Switch to an environment with these packages and the earlier ones, unless the current one has them."""
@@ -127,7 +128,7 @@ class Environment:
                 shutil.copyfile(wheel, folder / "wheels" / wheel.name)
         job = write_job_file(folder, settings | {"name": "python", "command": ["python"], "units": 1})
         namesakes = []
-        for event in self._server.follow("check", path=str(job)):
+        for event in self._server.follow("check", path=str(job), accept_risks=self._accepted):
             if event["event"] == "notice" and (project := namesake_in(event)):
                 namesakes.append(project)
             elif event["event"] == "notice":

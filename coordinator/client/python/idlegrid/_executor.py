@@ -23,10 +23,11 @@ from ._environment import Environment
 from ._files import FileAccess, PathLike, expand
 from ._fingerprint import digest_files, fingerprint
 from ._named import NamedMap
-from ._notice import warning
+from ._notice import evidence
 from ._pickling import CallPickler, Pickled, name_of
 from ._prepare import Preparer, Settings
 from ._progress import Progress, listing
+from ._risks import Risks
 from ._runner_settings import Snapshot, read_settings
 from ._scheduler import Policy, Scheduler
 from ._sent import Destination, Sent
@@ -54,11 +55,12 @@ class Executor(concurrent.futures.Executor):
     replace_files: let the files that calls write overwrite files with other contents in the current folder.
     exclude: packages that are not installed on the PCs, although the calls' code imports them.
     allow: folders outside the current one from which files may be sent.
-    accept_risks: the files, globs and variables that may be sent although they look private. It adds no file to the calls.
+    accept_risks: the files, globs and variables that may be sent although they look private, and the names of the risks to results
+        that raise no RiskError, such as "missing:.env". It adds no file to the calls.
     trust_results: unpickle results of any type, and accept files with code. That lets the PC which made a result run code on this machine.
     local: run the calls on this machine, in the same sandbox and environment, without a grid or a login.
     context: the name of a gridctl login other than the current one.
-    progress: show progress and notes on standard error.
+    progress: show progress on standard error. Warnings and notes about results always appear.
     """
 
     # Dask and joblib keep only this many calls waiting. The executor needs many to fill its jobs.
@@ -101,16 +103,17 @@ class Executor(concurrent.futures.Executor):
         self._trusted = trust_results
         self._progress = Progress(progress)
         self._server = Server(local, context)
+        self._risks = Risks(self._server, self._progress, accepted)
         try:
             given: dict[str, object] = {key: value for key, value in settings.items() if value is not None}
-            self._environment = Environment(self._server, self._progress.note, given, _as_list(packages), wheel_files, _as_list(exclude))
+            self._environment = Environment(self._server, self._risks, given, _as_list(packages), wheel_files, _as_list(exclude))
             self._sent = Sent(self._server, self._progress, variables.names, destination, named, wheel_files, accepted)
         except BaseException:
             self._server.close()
             raise
-        self._preparer = Preparer(self._server, self._progress, for_calls)
+        self._preparer = Preparer(self._server, self._progress, self._risks, for_calls)
         policy = Policy(trust_results, local, replace_files, max_workers)
-        self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)
+        self._scheduler = Scheduler(self._server, self._environment, self._progress, self._risks, self._sent, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
         weakref.finalize(self, self._scheduler.close).atexit = False
 
@@ -150,9 +153,13 @@ class Executor(concurrent.futures.Executor):
         return _in_order([call.future for call in calls], deadline)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """Refuse further calls. cancel_futures, and Ctrl-C while waiting, also stop the running ones, except those of named maps."""
-        self._scheduler.close()
+        """Refuse further calls. cancel_futures, and Ctrl-C while waiting, also stop the running ones, except those of named maps.
+
+        After waiting, raise a RiskError that no future or map has raised.
+        """
         _finish(self._scheduler, wait, cancel_futures)
+        if wait:
+            self._scheduler.raise_unseen_risk()
 
     def __call__(self, graph: object, keys: object, **arguments: Any) -> Any:
         """Compute a Dask graph. Dask calls this for compute(scheduler=executor), with the other arguments of compute."""
@@ -172,9 +179,10 @@ class Executor(concurrent.futures.Executor):
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
         self._block.close()
-        if error is not None:
-            self._scheduler.stop_following_named()
-        self.shutdown(cancel_futures=isinstance(error, KeyboardInterrupt))
+        if error is None:
+            return self.shutdown()
+        self._scheduler.stop_following_named()
+        _finish(self._scheduler, wait=True, cancel=isinstance(error, KeyboardInterrupt))
 
     def __reduce__(self) -> str:
         raise TypeError("an Executor cannot be pickled, and calls cannot submit further calls")
@@ -203,6 +211,7 @@ class Executor(concurrent.futures.Executor):
         self, named: NamedMap, fn: object, items: Iterable[object], calls: list[Call], ignore_changes: bool, deadline: float | None,
     ) -> None:
         function = calls[0].function
+        self._preparer.unsent.check(function)
         if not named.folder.exists():  # A map that cannot start leaves nothing to forget.
             self._admit(function)
         self._open_named(named, fn, items, calls, ignore_changes)
@@ -235,12 +244,11 @@ class Executor(concurrent.futures.Executor):
             call.index = index
         function.stdout.format = named.text_format(function.stdout.format)
         if unseen := sorted(new_files - {name for name, _ in originals}):
-            self._progress.note(warning(f"the map {named.name} was started without {listing(unseen)}",
+            self._risks.notify(evidence("unknown", f"the map {named.name} was started without {listing(unseen)}",
                                         f"if its calls read such a file, call idlegrid.forget({named.name!r})"))
         if named.lacks_context:
-            self._progress.note(warning(f"an earlier release started the map {named.name} without the folders, companion files or "
-                                        "settings that its calls get now",
-                                        f"to compute it again, call idlegrid.forget({named.name!r})"))
+            self._risks.notify(evidence("may-differ", f"an earlier release started the map {named.name} without the folders, companion "
+                                        "files or settings that its calls get now", f"to compute it again, call idlegrid.forget({named.name!r})"))
 
 
 OPTIONS = tuple(inspect.signature(Executor).parameters)
@@ -291,6 +299,7 @@ def _result(future: Future[T], deadline: float | None) -> T:
 
 
 def _finish(scheduler: Scheduler, wait: bool, cancel: bool) -> None:
+    scheduler.close()
     if cancel:
         scheduler.cancel()
     try:
@@ -305,8 +314,9 @@ def _finish(scheduler: Scheduler, wait: bool, cancel: bool) -> None:
 @atexit.register
 def _finish_all() -> None:
     """Wait for unnamed calls, like the standard executors, unless the program ends with an error or Ctrl-C."""
-    for scheduler, process in list(_schedulers.items()):
-        if process == os.getpid():
-            scheduler.close()
-            scheduler.stop_following_named()
-            _finish(scheduler, wait=True, cancel=hasattr(sys, "last_value") or "ipykernel" in sys.modules)
+    own = [scheduler for scheduler, process in list(_schedulers.items()) if process == os.getpid()]
+    for scheduler in own:
+        scheduler.stop_following_named()
+        _finish(scheduler, wait=True, cancel=hasattr(sys, "last_value") or "ipykernel" in sys.modules)
+    for scheduler in () if hasattr(sys, "last_value") else own:
+        scheduler.raise_unseen_risk()  # Python prints it, but keeps the exit code.

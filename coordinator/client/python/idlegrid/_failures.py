@@ -7,6 +7,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
+from ._errors import RiskError
 from ._notice import Notice, warning
 from ._windows import InterruptibleEvent, wait_steps
 
@@ -20,6 +21,8 @@ class Failures:
     count: int = 0
     first: str = ""
     were_read: bool = False
+    risk: RiskError | None = None  # the first; reading another kind of error does not count for it
+    risk_was_read: bool = False
 
 
 class _Waiters(list[Any]):
@@ -44,6 +47,8 @@ class CallFuture(Future[Any]):
 
     def set_exception(self, exception: BaseException | None) -> None:
         super().set_exception(exception)
+        if isinstance(exception, RiskError):
+            self.failures.risk = self.failures.risk or exception
         self.failures.count += 1
         if exception is not None and not self.failures.first:
             # The indented lines of a SyntaxError come before its message.
@@ -55,6 +60,7 @@ class CallFuture(Future[Any]):
             with contextlib.suppress(TimeoutError):
                 if (error := super().exception(step)) is not None:
                     self.failures.were_read = True
+                    self.failures.risk_was_read |= isinstance(error, RiskError)
                 return error
         raise TimeoutError
 

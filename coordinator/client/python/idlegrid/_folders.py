@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ._attach import Listings, Outline
 from ._files import Attachment, FileAccess, folder_named
-from ._notice import Notify, warning
+from ._notice import Notify, evidence
 from ._scripts import Script
 from ._server import Server
 
@@ -57,7 +57,7 @@ class Folders:
     def _ask(self, current: str, texts: Set[str], values: Set[str]) -> tuple[tuple[Attachment, ...], list[str]]:
         answer = self._server.ask_about("folders", {"dir": current, "scripts": [{"text": text} for text in sorted(texts)], "values": sorted(values)})
         if answer["warning"]:
-            self._notify(warning(answer["warning"], topic="folders"))
+            self._notify(evidence("unknown", answer["warning"]))
         names = dict.fromkeys(filter(None, map(self._allowed_part, answer["folders"])))
         return tuple(map(folder_named, names)), [os.path.normpath(os.path.join(current, name)) for name in answer["listed"]]
 

@@ -47,6 +47,7 @@ class Job:
     reason: str = ""  # why it waits
     is_held: bool = False
     has_cancelled_calls: bool = False
+    has_risk: bool = False  # A named map's job then keeps its results.
     is_unattended: bool = True  # see _chunks.py
     is_unmeasured: bool = False  # The length of its calls was unknown at submission.
     is_short_lived: bool = False  # It expires after a day.

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Literal, NamedTuple
 
-Level = Literal["warning", "hint", "progress", "info", "detail"]
+Level = Literal["warning", "note", "hint", "progress", "info", "detail"]
 
 
 class Notice(NamedTuple):
@@ -12,9 +12,10 @@ class Notice(NamedTuple):
     text: str
     hint: str = ""  # each line is one hint
     topic: str = ""  # Only the first notice on a topic is shown.
+    name: str = ""  # of evidence about results: a topic of jobs/notice/topics.go, with any subject
 
     def headline(self) -> str:
-        return f"{self.level}: {self.text}" if self.level in ("warning", "hint") else self.text
+        return f"{self.level}: {self.text}" if self.level in ("warning", "note", "hint") else self.text
 
     def __str__(self) -> str:
         return "\nhint: ".join([self.headline(), *self.hint.splitlines()])
@@ -27,12 +28,18 @@ def warning(text: str, hint: str = "", topic: str = "") -> Notice:
     return Notice("warning", text, hint, topic)
 
 
+def evidence(name: str, text: str, hint: str = "") -> Notice:
+    """Describe a way in which results may differ from those of a run here. gridctl decides by the name whether it is a risk."""
+    return Notice("note", text, hint, name=name)
+
+
 def info(text: str, hint: str = "", topic: str = "") -> Notice:
     return Notice("info", text, hint, topic)
 
 
 def notice_of(event: Mapping[str, Any]) -> Notice:
-    return Notice(event["level"], event["text"], event.get("hint", ""), event.get("topic", ""))
+    name = event.get("name", "")
+    return Notice("note" if name else event["level"], event["text"], event.get("hint", ""), event.get("topic", ""), name)
 
 
 def namesake_in(event: Mapping[str, Any]) -> str:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ._errors import GridError
 from ._files import Attachment, ValueStore, folder_named, is_settled
-from ._notice import notice_of, warning
+from ._notice import Notify, evidence, notice_of
 from ._progress import Progress, open_keyboard
 from ._scripts import Script
 from ._sent import Destination
@@ -43,7 +43,9 @@ class _Answer(NamedTuple):
 class Offer:
     """Caches gridctl's answers until the folder changes, because a loop may submit thousands of calls. Any thread may call select."""
 
-    def __init__(self, server: Server, progress: Progress, values: ValueStore, setting: bool | None, destination: Destination) -> None:
+    def __init__(self, server: Server, progress: Progress, notify: Notify, values: ValueStore, setting: bool | None,
+                 destination: Destination) -> None:
+        self._notify = notify
         self._server, self._progress, self._values, self._setting, self._destination = server, progress, values, setting, destination
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
@@ -87,7 +89,7 @@ class Offer:
             latest = self._latest.get(description["dir"])
             if latest is None or error.kind != "invalid" or latest.stamps != _stamps(latest.event):
                 raise
-            self._progress.note(warning(f"later calls get only those files of the folder that went with earlier ones: {error}"))
+            self._notify(evidence("unknown", f"later calls get only those files of the folder that went with earlier ones: {error}"))
             return latest
         only_files = event | {"whole": False, "listed": []}
         self._latest[description["dir"]] = _Answer(only_files, _stamps(only_files))

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ._distributions import difference_from_release, is_pure
 from ._errors import GridError
 from ._imports import distributions_of, normalize
-from ._notice import Notify, info, warning
+from ._notice import Notify, evidence, info
 
 # Values of these packages' types pass between the caller and the PCs, so both need the same versions.
 DATA_PACKAGES = ("numpy", "pandas", "pyarrow", "scipy")
@@ -100,6 +100,6 @@ class PackageChooser:
                 self.notify(info(f"sending your copy of {name}, because {reason}"))
                 patched.add(name)
             elif reason:
-                self.notify(warning(f"the PCs get conda-forge's {name}, which may differ from yours, because {reason}",
-                                    self.compiled_hint.format(name=name, version=importlib.metadata.version(name))))
+                self.notify(evidence(f"package:{name}", f"the PCs get conda-forge's {name}, which may differ from yours, because {reason}",
+                                     self.compiled_hint.format(name=name, version=importlib.metadata.version(name))))
         return patched

@@ -16,10 +16,10 @@ from concurrent.futures import Future
 from multiprocessing.context import BaseContext
 from typing import Any, Generic, TypeVar
 
-from ._errors import GridError
-from ._executor import Executor, _backlog_key
+from ._errors import GridError, RiskError
+from ._executor import Executor, _backlog_key, _finish
 from ._failures import CallFuture, Failures
-from ._notice import info, warning
+from ._notice import evidence, info, warning
 from ._pickling import CallPickler, Pickled, References, name_of
 from ._runner_settings import read_settings
 from ._windows import wait_steps
@@ -44,7 +44,7 @@ class Pool:
 
     processes: the most calls that run at the same time. By default, calls use the whole grid.
     initializer, initargs: a function and its arguments, called in each process on the PCs before it runs the first call of a function.
-    maxtasksperchild: 1 gives each call a new process. Other numbers have no effect, and give a warning.
+    maxtasksperchild: 1 gives each call a new process. Other numbers have no effect, and give a note.
     context: the name of a gridctl login. A context of multiprocessing has no effect.
     options: those of Executor, such as memory, timeout and group.
 
@@ -61,7 +61,7 @@ class Pool:
             raise ValueError("maxtasksperchild must be None, or an integer of at least 1")
         login = None if isinstance(context, BaseContext) else context
         self._executor = Executor(processes, initializer=initializer, initargs=initargs, context=login, **options)
-        self._notify = self._executor._progress.note
+        self._notify = self._executor._risks.notify
         self._isolates_calls = maxtasksperchild == 1
         self._changed = threading.Condition()  # guards the fields below, and those of the pool's results
         self._closed = self._terminated = False
@@ -70,8 +70,8 @@ class Pool:
         if processes is not None:
             self._notify(info(f"processes={processes} limits the calls that run at the same time", "omit it to use the whole grid"))
         if maxtasksperchild not in (None, 1):
-            self._notify(warning(f"maxtasksperchild={maxtasksperchild} has no effect, so a process may run more calls",
-                                 "maxtasksperchild=1 gives each call a new process"))
+            self._notify(evidence("may-differ", f"maxtasksperchild={maxtasksperchild} has no effect, so a process may run more calls",
+                                  "maxtasksperchild=1 gives each call a new process"))
 
     def apply(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Mapping[str, Any] = {}) -> T:
         """Return func(*args, **kwds)."""
@@ -134,10 +134,10 @@ class Pool:
             self._closed = self._terminated = True
             self._changed.notify_all()
         in_callback = threading.current_thread() is self._executor._scheduler._thread
-        self._executor.shutdown(wait=not in_callback, cancel_futures=True)
+        _finish(self._executor._scheduler, wait=not in_callback, cancel=True)
 
     def join(self) -> None:
-        """Wait for all calls and their callbacks."""
+        """Wait for all calls and their callbacks. Raise a RiskError that no result has raised."""
         if not self._closed:
             raise ValueError("the pool is still running; call close() or terminate() before join()")
         try:
@@ -151,8 +151,10 @@ class Pool:
         self._check_open()
         return self
 
-    def __exit__(self, *exception: object) -> None:
+    def __exit__(self, kind: object, error: object, traceback: object) -> None:
         self.terminate()
+        if error is None:
+            self._executor._scheduler.raise_unseen_risk()
 
     def __reduce__(self) -> str:
         raise NotImplementedError("a Pool cannot be pickled, and calls cannot submit further calls")
@@ -248,6 +250,8 @@ class AsyncResult(Generic[T]):
         self.wait(timeout)
         if not self._is_ready:
             raise multiprocessing.TimeoutError
+        if self._failed and isinstance(error := self._failed.exception(), RiskError):
+            raise error.replacing(lambda: self._combine(list(map(_despite_risk, self._ended))))
         if self._failed:
             self._failed.result()  # raises its error
         return self._value
@@ -266,6 +270,7 @@ class AsyncResult(Generic[T]):
                 return
         futures, self._futures = self._futures, []  # They refer to this object.
         self._failed = next((future for future in futures if future.has_failed()), None)
+        self._ended = futures if self._failed else []
         try:
             if self._failed is None:
                 self._value = self._combine([future.result() for future in futures])
@@ -426,6 +431,11 @@ class _UnsharedReferences(References):
             raise GridError("the calls use an array in shared memory, but PCs cannot share memory\n"
                             "hint: return the values, or use array.copy() if calls only read it", "unsupported")
         super().add(obj)
+
+
+def _despite_risk(future: Future[Any]) -> Any:
+    error = future.exception()
+    return error.result() if isinstance(error, RiskError) else future.result()
 
 
 def _can_read_at_once(items: object) -> bool:

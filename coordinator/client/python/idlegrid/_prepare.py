@@ -21,10 +21,11 @@ from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._folders import Folders
 from ._imports import Dependencies, find_dependencies, is_library_file
-from ._notice import info, warning
+from ._notice import Notice, evidence, info
 from ._offer import Offer, OtherFiles
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import Progress, listing
+from ._risks import Risks
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import UTF8_ENCODINGS, digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
@@ -33,7 +34,7 @@ from ._sent import Destination
 from ._server import Server
 from ._state import Variables, default_encoding, new_seeds, process_state
 from ._stdout import Stdout
-from ._unsent import Unsent, file_names
+from ._unsent import Unsent, evidence_of, file_names
 
 # The number of recent generators in arguments that are remembered.
 MAX_GENERATORS = 1000
@@ -55,27 +56,26 @@ class Settings(NamedTuple):
 
 
 class Preparer:
-    def __init__(self, server: Server, progress: Progress, settings: Settings) -> None:
-        self.unsent = Unsent(server, progress.note, settings.variables.names, settings.is_public, settings.leaves_windows)
-        self._progress, self._notify, self._settings = progress, progress.note, settings
+    def __init__(self, server: Server, progress: Progress, risks: Risks, settings: Settings) -> None:
+        self.unsent = Unsent(server, risks, settings.variables.names, settings.is_public, settings.leaves_windows)
+        self._progress, self._notify, self._settings = progress, risks.notify, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
-        self._folders = Folders(server, progress.note, settings.access, self._listings)
-        self._offer = Offer(server, progress, self._values, settings.send_folder, settings.destination)
+        self._folders = Folders(server, risks.notify, settings.access, self._listings)
+        self._offer = Offer(server, progress, risks.notify, self._values, settings.send_folder, settings.destination)
         self._generators: dict[int, object] = {}  # by id()
 
     def new_pickler(self) -> CallPickler:
         return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings))
 
     def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], snapshot: Snapshot, name: str = "") -> list[Call]:
-        """Return a call of fn for each of the pickled arguments."""
+        """Return a call of fn for each of the pickled arguments. Raise RiskError if they lack a value or an argument's file."""
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
         name, variables = name or name_of(fn), self._settings.variables.current()
         in_arguments = pickler.references.take_functions()
-        if unshared := variables_set_by(self._settings.initializer, in_arguments):
-            self._notify(warning(f"functions in the arguments of {name} have their own copies of {listing(unshared)}, which the "
-                                 "initializer does not change",
-                                 "keep such variables in a module, or pass their values as arguments"))
+        notices = [evidence(f"value:{variable}", f"functions in the arguments of {name} have their own copies of {variable}, which the "
+                            "initializer does not change", "keep such variables in a module, or pass their values as arguments")
+                   for variable in variables_set_by(self._settings.initializer, in_arguments)]
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
@@ -96,7 +96,7 @@ class Preparer:
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
             folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key),
             has_whole_folder=others.is_whole, other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
-            references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
+            references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress, self._notify),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
             settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),
@@ -114,25 +114,25 @@ class Preparer:
         if pickler.environ.is_copied(self._settings.variables.names):
             function.secrets.append(Secret("os.environ", f"{name}, its arguments or env= hold a copy of your environment"))
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
-        self._announce_attributes(attributes)
         if pickler.environ.is_replaced and not pickler.environ.read_names():  # Otherwise Unsent names the variables.
-            self._notify(warning(f"{name} or its arguments refer to os.environ, which is not sent",
-                                 "on the PCs it has only those of your variables that you name in env="))
-        self._warn_of_generators(name, [*stored.generators], attributes, arguments)
-        lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
-                  for name in attributes.unsendable]
-        lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=") for setting in snapshot.unsendable]
+            notices.append(evidence("unknown", f"{name} or its arguments refer to os.environ, which is not sent",
+                                    "on the PCs it has only those of your variables that you name in env="))
+        notices += [*_about_attributes(attributes), *self._about_generators(name, [*stored.generators], attributes, arguments)]
+        lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=", topic="may-differ")
+                  for setting in snapshot.unsendable]
         if sys.argv[1:] and any("sys.argv" in script.text for script in scripts if not script.name.endswith(".py")):
-            lacks.append(Lack("sys.argv", f"mentioned in {name}", "read it before the call, and pass the values as arguments"))
+            lacks.append(Lack("sys.argv", f"mentioned in {name}", "read it before the call, and pass the values as arguments", topic="value:sys.argv"))
         if (encoding := default_encoding()) not in UTF8_ENCODINGS:
-            lacks += [Lack(f"your default encoding {encoding}", f"for TextIOWrapper in {script.name}", "pass encoding= to it")
+            lacks += [Lack(f"your default encoding {encoding}", f"for TextIOWrapper in {script.name}", "pass encoding= to it", topic="may-differ")
                       for script in scripts if _WRAPPER_WITHOUT_ENCODING.search(script.text)]
         if self._settings.leaves_windows:
-            lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES) for text in pickler.files.with_backslashes[:1]]
+            lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES, topic="may-differ")
+                      for text in pickler.files.with_backslashes[:1]]
         given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        self.unsent.add(function, calls, scripts, lacks, others.unsent)
+        self._notify(*notices, *evidence_of(lacks, self._settings.is_public, others.unsent))
+        self.unsent.add(function, calls, scripts, others.unsent)
         return calls
 
     def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],
@@ -178,28 +178,17 @@ class Preparer:
                 may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
                 files, links = package_files(path.parent)
                 imported = {path.parent.parent / name for _, name in needed.files.values()}
-                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy") for link in links if link not in imported]
+                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy", topic=f"package:{module}")
+                          for link in links if link not in imported]
                 for file in files:
                     name = f"{module}/{file.relative_to(path.parent).as_posix()}"
                     if may_send:
                         found.append(self._values.put_file(file, name))
                     elif file.suffix != ".py":
-                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent)))
+                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent), "unknown"))
         return found, lacks
 
-    def _announce_attributes(self, attributes: Attributes) -> None:
-        if attributes.changed:
-            self._notify(info(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}"))
-        if attributes.private:
-            self._notify(warning(f"the PCs do not get the changed values of {listing(attributes.private)}, because text may be a secret "
-                                 "and all PCs can read a job without group=",
-                                 "pass each value that calls need as an argument"))
-        if attributes.unmentioned:
-            self._notify(warning(f"the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
-                                 "does not mention them",
-                                 "pass each value that calls need as an argument"))
-
-    def _warn_of_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> None:
+    def _about_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> Iterator[Notice]:
         places = attributes.generators + [f"a variable of {name}"] * bool(captured)
         for generator in (generator for pickled in arguments for generator in pickled.generators):
             if id(generator) in self._generators:
@@ -209,8 +198,22 @@ class Preparer:
                 self._generators.clear()
             self._generators[id(generator)] = generator
         if places:
-            self._notify(warning(f"copies of the random generator in {listing(places)} repeat the same numbers on the PCs",
-                                 "create the generator inside the function, or pass each call its own, as from rng.spawn(n)"))
+            yield evidence("same", f"copies of the random generator in {listing(places)} repeat the same numbers on the PCs",
+                           "create the generator inside the function, or pass each call its own, as from rng.spawn(n)")
+
+
+def _about_attributes(attributes: Attributes) -> Iterator[Notice]:
+    remedy = "pass each value that calls need as an argument, or set it in their function"
+    if attributes.changed:
+        yield info(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
+    for name in attributes.private:
+        yield evidence(f"value:{name}", f"the PCs do not get the changed value of {name}, because text may be a secret and all PCs can "
+                       "read a job without group=", remedy)
+    for name in attributes.unsendable:
+        yield evidence(f"value:{name}", f"the PCs do not get the changed value of {name}, because it cannot be sent", remedy)
+    if attributes.unmentioned:
+        yield evidence("unknown", f"the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
+                       "does not mention them", remedy)
 
 
 def _other_spellings(variables: dict[str, str], scripts: list[Script]) -> dict[str, str]:

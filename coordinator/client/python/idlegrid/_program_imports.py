@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from ._notice import Notify, warning
+from ._notice import Notify, evidence
 
 # These programs only start others, which belong to separate distributions.
 _SUBCOMMANDS = {"jupyter": ("jupyter-nbconvert", "jupyter-execute")}
@@ -37,7 +37,7 @@ def notebook_code(name: str, notify: Notify) -> Iterator[ast.Module]:
     try:
         cells = ["".join(cell["source"]) for cell in json.loads(Path(name).read_bytes())["cells"] if cell["cell_type"] == "code"]
     except (ValueError, KeyError, TypeError) as error:
-        notify(warning(f"cannot read the notebook {name}, so packages may be missing: {error}"))
+        notify(evidence("unknown", f"cannot read the notebook {name}, so packages may be missing: {error}"))
         return
     for cell in cells:
         yield _parse_cell(_EXTENSION.sub(r"\1import ", cell))

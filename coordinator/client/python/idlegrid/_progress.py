@@ -48,10 +48,10 @@ class Progress:
         self._reason = ""
 
     def note(self, notice: Notice) -> None:
-        """Show a notice once. Details never appear, and without progress only warnings do."""
+        """Show a notice once. Details never appear, and without progress only warnings and notes about results do."""
         topic, is_warning = notice.topic or str(notice), notice.level == "warning"
         with self._lock:
-            if topic not in self._topics and (is_warning or self._enabled and notice.level != "detail"):
+            if topic not in self._topics and (notice.level in ("warning", "note") or self._enabled and notice.level != "detail"):
                 self._topics.add(topic)
                 if is_warning:
                     self._warnings.append(notice)

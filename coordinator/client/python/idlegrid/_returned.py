@@ -8,8 +8,7 @@ import secrets
 import shutil
 import sys
 import time
-from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from ._decode_objects import quote
@@ -17,7 +16,7 @@ from ._files import OUTSIDE_FOLDER, Attachment
 from ._flush import flush
 from ._jobfolder import Changes
 from ._named import NamedMap
-from ._notice import Notify, warning
+from ._notice import Notice, Notify, evidence, warning
 from ._progress import listing
 from ._server import Event, Server
 from ._windows import when_unlocked
@@ -51,53 +50,46 @@ class Returned:
         flush(self._server, project, path)
         return path
 
+    def keep(self, changes: Changes, project: Path) -> str:
+        """Put all files of a unit aside instead of delivering them. Return their folder, or "" if there are none."""
+        self._count += 1
+        self._withhold(changes.files, project, dict.fromkeys(names := _names_in(changes), ""), flush_now=False)
+        return str(self._kept / str(self._count)) if names else ""
+
     def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
-                rewritten: list[str]) -> list[str]:
-        """Copy a unit's files into the project's folder, and return their names.
+                rewritten: list[str]) -> tuple[list[str], list[Notice]]:
+        """Copy a unit's files into the project's folder. Return their names, and the evidence that the folder is not as after a run here.
 
         submitted is the time of its first call, and rewritten is the result of Unsent.rewritten.
         """
-        if changes.deleted:
-            self._notify(warning(f"calls deleted {_listed(changes.deleted)}, but your own files remain"))
-        if changes.omitted:
-            self._notify(warning(f"calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
-                                 "and 1,000 MiB, without backslashes in their names"))
-        if changes.renamed:
-            self._notify(warning(f"calls wrote {_listed(list(changes.renamed))}, which this system can store only as "
-                                 f"{_listed(list(changes.renamed.values()))}"))
-        if changes.links:
-            self._notify(warning(f"calls made {_listed(changes.links)} as symbolic links",
-                                 "a link to a file returns as a copy, and others do not return"))
-        if folders := [name for name in changes.folders if not os.path.isdir(project / name.lstrip("/\\"))]:
-            self._notify(warning(f"calls made the empty folders {_listed(folders)}, which are not returned"))
         self._count += 1
-        names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
+        names = _names_in(changes)
         for name in names.intersection(changes.executable):
             (changes.files / name).chmod(0o755)
         refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted, find_input))}
         refused |= _rest_of_databases(names, refused)
         flush_now = named is not None  # A saved call never runs again, even if a power cut has lost its files.
-        self._withhold(changes.files, project, refused, flush_now)
+        found = self._withhold(changes.files, project, refused, flush_now)
         if not (names := names - refused.keys()):
-            return []
+            return [], found
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted,
                                   rewritten=rewritten, now=flush_now)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
-        self._withhold(changes.files, project, refused, flush_now)
+        found += self._withhold(changes.files, project, refused, flush_now)
         if text := answer.get("warning"):
             self._notify(warning(text, "if calls read, append to or skip existing files, add your versions to inputs=", topic="overwritten"))
         if backups := answer.get("backups"):
-            self._notify(warning(f"the old versions of replaced files are kept for a week in {backups}"))
+            found.append(evidence("harmless", f"the old versions of replaced files are kept for a week in {backups}"))
         # gridctl skips a database that was only opened.
         delivered = sorted(name for name in names - refused.keys() if _is_equal(changes.files / name, project / name))
-        if repeated := [name for name in delivered if self._is_contested(project / name, submitted) and (project / name).stat().st_size]:
-            self._notify(warning(f"calls in several units wrote the same contents to {_listed(repeated)}, and one copy counts",
-                                 "if they append to it, return the data instead"))
         for name in delivered:
+            if self._is_contested(project / name, submitted) and (project / name).stat().st_size:
+                found.append(evidence(f"repeated:{name}", f"calls in several units wrote the same contents to {quote(name)}, and one copy counts",
+                                      "if they append to it, return the data instead; otherwise, write it outside the calls"))
             self._delivered_at[_key_of(project / name)] = time.monotonic()
-        return delivered
+        return delivered, found
 
     def _refusal(self, source: Path, project: Path, name: str, submitted: float, find_input: FindInput) -> str:
         """Apply the rules that gridctl cannot know, because they concern Python or other units."""
@@ -118,19 +110,39 @@ class Returned:
         """Report whether another unit has delivered a file since a call was submitted."""
         return self._delivered_at.get(_key_of(path), submitted) > submitted and path.is_file()
 
-    def _withhold(self, files: Path, project: Path, reasons: dict[str, str], flush_now: bool) -> None:
-        by_reason = defaultdict(list)
+    def _withhold(self, files: Path, project: Path, reasons: dict[str, str], flush_now: bool) -> list[Notice]:
+        folder, found = self._kept / str(self._count), []
         for name, reason in sorted(reasons.items()):
-            by_reason[reason].append(name)
+            similar = f"*{Path(name).suffix}" if Path(name).suffix else name  # Other units may write other files of this kind.
+            found.append(evidence(f"kept:{similar}", f"calls wrote {quote(name)}, which is kept in {folder} instead: {reason}"))
             # Programs would read their settings from hidden names, such as .git, in this folder too.
-            kept = project / self._kept / str(self._count) / re.sub(r"(?i)(^|/)(\.|(?=HEAD$))", r"\1_", name)
+            kept = project / folder / re.sub(r"(?i)(^|/)(\.|(?=HEAD$))", r"\1_", name)
             kept.parent.mkdir(parents=True, exist_ok=True)
             (files / name).chmod((files / name).stat().st_mode & 0o666)
             when_unlocked(functools.partial(shutil.move, files / name, kept))
         if reasons:
-            flush(self._server, project, project / self._kept / str(self._count), flush_now)
-        for reason, names in by_reason.items():
-            self._notify(warning(f"calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}"))
+            flush(self._server, project, project / folder, flush_now)
+        return found
+
+
+def unreturned(changes: Changes, project: Path) -> Iterator[Notice]:
+    """Yield the evidence of the effects that a unit cannot return."""
+    if changes.deleted:
+        yield evidence("harmless", f"calls deleted {_listed(changes.deleted)}, but your own files remain")
+    if changes.omitted:
+        yield evidence("lost:files", f"calls wrote {_listed(changes.omitted)}, which cannot be returned",
+                       "a unit returns up to 16,000 files and 1,000 MiB, without backslashes in their names")
+    if changes.renamed:
+        yield evidence("harmless", f"calls wrote {_listed(list(changes.renamed))}, which this system can store only as "
+                       f"{_listed(list(changes.renamed.values()))}")
+    if changes.links and (lost := sorted(set(changes.links) - _names_in(changes))):  # A link to a file returns as a copy.
+        yield evidence("lost:files", f"calls made {_listed(lost)} as symbolic links, which cannot be returned", "make links outside the calls")
+    if folders := [name for name in changes.folders if not os.path.isdir(project / name.lstrip("/\\"))]:
+        yield evidence("harmless", f"calls made the empty folders {_listed(folders)}, which are not returned")
+
+
+def _names_in(changes: Changes) -> set[str]:
+    return {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
 
 
 def _remedy_for(withheld: Event, find_input: FindInput) -> str:

@@ -3,6 +3,7 @@
 Standard output has the position of each call as it starts, so that the caller can tell which one ended the unit. RESULTS has the
 duration, size and encoded outcome of each call. PRINTED has the position, size and standard output of each call that has any, and
 PRINTING that of the running call. CHANGED_FILES has the files that the calls wrote, and REPORT describes their other effects.
+Standard error has a line "idlegrid: [NAME] CAUSE; REPAIR" for each piece of evidence that the results differ from a run at home.
 """
 
 import contextlib

@@ -42,7 +42,7 @@ def shut_down_pools() -> None:
     thread.start()
     thread.join(SHUTDOWN_SECONDS)
     if thread.is_alive():
-        os.write(2, b"idlegrid: warning: a call has left an executor whose work is not finished, so results may be incomplete\n")
+        os.write(2, b"idlegrid: [lost:processes] a call has left an executor whose work is not finished; make the call wait for it\n")
 
 
 def stop_daemons() -> None:

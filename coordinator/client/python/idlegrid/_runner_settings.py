@@ -162,4 +162,4 @@ def apply_settings(settings: tuple[tuple[str, bytes], ...]) -> None:
                 if differing := _differing(setting.read(module), {key: value for key, value in wanted.items() if value is not ...}):
                     setting.apply(module, {key: wanted[key] for key in differing})
         except Exception as error:
-            print(f"idlegrid: warning: a PC cannot use your {name}, so results may differ: {error!r}", file=sys.stderr)
+            print(f"idlegrid: [value:{name}] a PC cannot use your {name} ({error!r}); keep the default until the calls are sent", file=sys.stderr)

@@ -104,7 +104,7 @@ def _set_time_zone(zone: bytes, offsets: dict[int, int]) -> None:
         os.environ.pop("TZ", None)
         importlib.import_module("ctypes").cdll.ucrtbase._tzset()
     if any(time.localtime(moment).tm_gmtoff != offset for moment, offset in offsets.items()):
-        print("idlegrid: warning: a PC cannot use your time zone, so its local times differ; pass tzinfo to datetime", file=sys.stderr)
+        print("idlegrid: [may-differ] a PC cannot use your time zone, so its local times differ; pass tzinfo to datetime", file=sys.stderr)
 
 
 def configure_logging(state: State) -> None:

@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import functools
+import itertools
 import queue
 import re
 import secrets
@@ -16,20 +17,21 @@ from concurrent.futures import Future, InvalidStateError
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._calls import Call
+from ._calls import Call, Function
 from ._chunks import MAX_JOB_UNITS, Backlog, Unit
 from ._environment import Environment
-from ._errors import CallFailedError, GridError
+from ._errors import CallFailedError, GridError, RiskError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._flush import flush
 from ._jobfolder import CHECKED_FILES, Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
 from ._jobs import Job
 from ._named import NamedMap
-from ._notice import info, notice_of, warning
+from ._notice import Notice, evidence, info, notice_of, warning
 from ._pacing import MAX_JOBS_AHEAD, Pacer
-from ._progress import SCREEN_SECONDS, Progress, listing, printable
-from ._returned import Returned
+from ._progress import SCREEN_SECONDS, Progress, printable
+from ._returned import Returned, unreturned
+from ._risks import Risks
 from ._runner import CHANGED_FILES
 from ._sent import Sent
 from ._server import LAST_EVENTS, Event, Server, error_of
@@ -46,6 +48,8 @@ ERROR_OUTPUT_LINES = 15
 LONG_TIMEOUT_SECONDS = 6 * 3600
 # An agent may end a unit's standard error with these remarks, which gridctl turns into warnings.
 AGENT_REMARK = re.compile(r"(?:\[idlegrid(?: copy)?: .{1,5000}\]\n){1,2}\Z")
+# The runner reports evidence in lines of standard error; see _runner.py.
+RUNNER_REMARK = re.compile(r"idlegrid: \[(may-differ|lost:processes|value:[\w .-]{1,80})\] (.{1,1000}); (.{1,200})\n")
 # After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
 MAX_FAILED_UNITS = 4
 # Above this number, backlogs without calls are deleted, together with their measurements.
@@ -62,7 +66,9 @@ class Policy(NamedTuple):
 
 
 class Scheduler:
-    def __init__(self, server: Server, environment: Environment, progress: Progress, sent: Sent, unsent: Unsent, policy: Policy) -> None:
+    def __init__(self, server: Server, environment: Environment, progress: Progress, risks: Risks, sent: Sent, unsent: Unsent,
+                 policy: Policy) -> None:
+        self._risks = risks
         self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
         self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
@@ -135,6 +141,13 @@ class Scheduler:
         self._thread.join(timeout)
         return not self._thread.is_alive()
 
+    def raise_unseen_risk(self) -> None:
+        """Raise the first RiskError that the script has not seen. Call this after the end."""
+        unseen = [failures.risk for failures in self._failures if failures.risk and not failures.risk_was_read]
+        self._failures = {}
+        if unseen:
+            raise unseen[0]
+
     def _accept(self, calls: list[Call], named: NamedMap | None, action: Callable[[], None]) -> None:
         with self._lock:
             self.check_open()
@@ -161,6 +174,8 @@ class Scheduler:
         try:
             while self._step():
                 pass
+            if risk := self._risks.judge(self._unsent.settle(), "the calls have ended with an error"):
+                self._failures[Failures(were_read=True, risk=risk)] = None
         except BaseException as error:
             with self._lock:
                 self._closed, self._crash = True, error
@@ -169,7 +184,6 @@ class Scheduler:
                 with contextlib.suppress(InvalidStateError):  # It was cancelled meanwhile.
                     future.set_exception(error)
         finally:
-            self._unsent.settle()
             self._progress.repeat_warnings()
             if unread := unread_warning(self._failures):
                 self._progress.note(unread)
@@ -228,7 +242,7 @@ class Scheduler:
             return
         # An interrupted submission of a named map is cancelled too. Its calls run when the map is resumed.
         keeps_running = job.named is not None and (job.state or not job.folder) and not self._local
-        self._close(job, "ack" if not job.units else "detach" if keeps_running else "cancel")
+        self._close(job, "detach" if keeps_running and (job.units or job.has_risk) else "cancel" if job.units else "ack")
 
     def _slots(self) -> int:
         return min(max(1, self._server.cores // self._environment.cores), self._max_units or MAX_JOB_UNITS)
@@ -297,7 +311,8 @@ class Scheduler:
         # Short-lived jobs have a limit of their own, which lets a loop have many rounds.
         job.is_short_lived = not self._may_take_long(job)
         try:
-            self._unsent.report()
+            if self._refuse_risky_calls(job):
+                return self._requeue(job)
             environment = copy.copy(self._environment)  # Another thread may add packages after the check.
             if not self._local:
                 self._sent.check_unasked(call.function for unit in units for call in unit.calls)
@@ -315,8 +330,21 @@ class Scheduler:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
-        self._start(job, "submit", path=str(path), allow=allow, accept_risks=CHECKED_FILES,
+        self._start(job, "submit", path=str(path), allow=allow, accept_risks=CHECKED_FILES + self._risks.accepted,
                     cancel_on_exit=named is None, unobserved=not unobserved)
+
+    def _refuse_risky_calls(self, job: Job) -> bool:
+        """Fail the calls whose code needs something that is not sent, and report whether there are any."""
+        errors: dict[Function, RiskError] = {}
+        for function in {call.function for call in job.calls()}:
+            try:
+                self._unsent.check(function)
+            except RiskError as error:
+                errors[function] = error
+        for call in (*job.calls(), *(call for backlog in job.backlogs() for call in backlog.waiting)) if errors else ():
+            if call.function in errors:
+                call.fail(errors[call.function].replacing(None))
+        return bool(errors)
 
     def _may_take_long(self, job: Job) -> bool:
         if not self._environment.timeout_is_default and self._environment.timeout > LONG_TIMEOUT_SECONDS:
@@ -371,7 +399,7 @@ class Scheduler:
         elif state == "expired" and job.units:
             job.mark_calls_overdue()
             self._progress.note(warning("a job expired before all its calls had finished, so those calls start again"))
-        self._close(job, "cancel")
+        self._close(job, "detach" if job.named and job.has_risk else "cancel")
 
     def _remove(self, job: Job, error: GridError | None) -> None:
         self._jobs.remove(job)
@@ -411,7 +439,7 @@ class Scheduler:
             self._starting.pop(job.named).set_exception(error)
         for number in list(job.units):
             for call in self._take_unit(job, number).calls:
-                call.fail(GridError(str(error), error.kind))
+                call.fail(copy.copy(error))
 
     def _receive(self, job: Job, event: Event) -> None:
         unit, folder = job.units[event["unit"]], Path(event["folder"])
@@ -421,45 +449,62 @@ class Scheduler:
             changes = read_changes(folder)
         except ValueError as error:
             results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
-        if not all(call.future.done() for call in unit.calls):  # A resumed map gets results again whose files are here already.
-            written = folder / "out" / CHANGED_FILES
-            self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results.outcomes if results else [])
+        stderr, outcomes = read_output(folder / "stderr") if results else "", results.outcomes if results else []
+        # A resumed map gets results again whose files are here already. A named map keeps the results of cancelled calls too.
+        is_needed = any(not call.future.done() or job.named and call.future.cancelled() for call in unit.calls[:len(outcomes) or None])
+        found = self._unsent.review(unit.calls, event.get("observation", "") * is_needed, folder / "out" / CHANGED_FILES, stderr, outcomes)
         if results is None:
             _isolate_failure(unit, folder, failure, event.get("stopped", False))
         else:
-            # A named map keeps the results of cancelled calls too. A saved call never runs again, so its files must be delivered first.
-            futures = [call.future for call in unit.calls[:len(results.outcomes)]]
-            is_needed = any(not future.done() or job.named and future.cancelled() for future in futures)
-            finished = list(zip(unit.calls, results.outcomes, results.printed))
-            if is_needed:
-                self._apply(changes, unit.calls, job.named)
-            if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
+            warnings = list(map(notice_of, event.get("warnings", ())))
+            self._progress.output(RUNNER_REMARK.sub("", AGENT_REMARK.sub("", stderr) if warnings else stderr))
+            self._risks.notify(*(notice for notice in warnings if not notice.name))
+            found += [notice for notice in warnings if notice.name] + [evidence(*remark) for remark in RUNNER_REMARK.findall(stderr)]
+            if self._is_last(unit, len(outcomes)):
+                found += self._unsent.settle(unit.calls[0].function) * is_needed
+            risk = self._apply(changes, unit.calls, job.named, found) if is_needed else None
+            finished = list(zip(unit.calls, outcomes, results.printed))
+            if risk:
+                job.has_risk |= any(data.startswith(b"R") for data in outcomes)
+                self._unsent.forget(unit.calls[0].function)
+            elif is_needed and job.named:  # A saved call never runs again, so its files come first. One that has raised runs again.
                 saved = job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
                 for path in saved:  # Their new names may not be on disk yet.
                     flush(self._server, job.named.folder, path)
             unit.backlog.record(results.durations)
             job.record(results.durations)
-            output, warnings = read_output(folder / "stderr"), event.get("warnings", ())
-            self._progress.output(AGENT_REMARK.sub("", output) if warnings else output)
-            for entry in warnings:
-                self._progress.note(notice_of(entry))
-            if len(self._open) <= len(results.outcomes):  # These are the last calls.
-                self._unsent.settle()
             for call, data, printed in finished:
                 call.print_output(printed)
-                call.deliver(data, self._trusted, None if job.named else self._returned.keep_result)
+                call.deliver(data, self._trusted, None if job.named else self._returned.keep_result, risk)
             self._progress.results_delivered()
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
 
-    def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None) -> None:
-        """Handle the effects of a unit's calls."""
+    def _is_last(self, unit: Unit, finished: int) -> bool:
+        """Report whether a unit has the last results of its function, if so many of its calls have finished."""
+        others = (other.calls for job in self._jobs for other in job.units.values() if other.backlog is unit.backlog and other is not unit)
+        return all(call.future.done() and not call.future.cancelled()
+                   for calls in itertools.chain([unit.calls[finished:], unit.backlog.waiting], others) for call in calls)
+
+    def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None, found: list[Notice]) -> RiskError | None:
+        """Deliver a unit's files, unless the evidence so far has a risk. Return the error about the unit's risks."""
         function, inputs = calls[0].function, functools.cache(lambda: _inputs_of(calls))
-        rewritten = self._unsent.rewritten(function)
-        delivered = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name), rewritten)
-        self._unsent.files_arrived(delivered)
-        if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
-            self._progress.note(warning(f"the PCs have other values of {listing(differing)}, because they import your modules afresh",
-                                        "pass such values as arguments, or set them with initializer="))
+        found = [*found, *unreturned(changes, function.folder)]
+        found += [evidence(f"value:{name}", f"the PCs have another value of {name}, because they import your modules afresh",
+                           "pass such values as arguments")
+                  for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]
+        consequence = f"a result of {function.name} is withheld"
+        if risk := self._risks.judge(found, consequence):
+            if kept := self._returned.keep(changes, function.folder):
+                risk.args = (f"{risk}\nhint: the files that the calls wrote are in {kept}",)
+        else:
+            rewritten = self._unsent.rewritten(function)
+            delivered, found = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name), rewritten)
+            self._unsent.files_arrived(delivered)
+            risk = self._risks.judge(found, consequence)
+        if risk and named and not self._local:
+            risk.args = (f"{risk}\nhint: the grid keeps the results for the next run of this map; to compute them again after a repair, "
+                         f"call idlegrid.forget({named.name!r})",)
+        return risk
 
 
 def _inputs_of(calls: list[Call]) -> dict[str, Attachment]:

@@ -18,7 +18,7 @@ from typing import Any
 from ._distributions import editable_distribution, file_stem, installed_files, is_editable, metadata_of, package_files
 from ._errors import GridError
 from ._imports import Dependencies, executed_code, find_dependencies, imported_by_tree, normalize
-from ._notice import Notice, info, warning
+from ._notice import Notice, evidence, info
 from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, required_by
 from ._program_imports import entry_modules, notebook_code
 
@@ -40,11 +40,11 @@ def _send(**message: object) -> None:
 
 
 def _notify(notice: Notice) -> None:
-    _send(note={"Kind": notice.level, "Text": notice.text, "Hint": notice.hint})
+    _send(note={"Kind": notice.level, "Text": notice.text, "Hint": notice.hint, "Name": notice.name})
 
 
-def _warn(text: str, hint: str) -> None:
-    _notify(warning(text, hint))
+def _report(name: str, text: str, hint: str) -> None:
+    _notify(evidence(name, text, hint))
 
 
 def _receive() -> dict[str, Any]:
@@ -62,25 +62,25 @@ def _parse_inline(code: list[str]) -> list[ast.Module]:
             unparsed.append(text)
     if unparsed:
         others = f" and {len(unparsed) - 1} more" if unparsed[1:] else ""
-        _warn(f"cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing",
-              "pass values as arguments, or list the packages with -p (x stands for a computed part)")
+        _report("unknown", f"cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing",
+                "pass values as arguments, or list the packages with -p (x stands for a computed part)")
     return trees
 
 
-def _warn_of_unread(modules: set[str], files: list[str]) -> None:
+def _report_unread(modules: set[str], files: list[str]) -> None:
     """Name the modules of -m and -c that are neither installed nor among the files that gridctl has found, as after cd."""
     found = {part for name in files for part in Path(name).with_suffix("").parts} | {"__main__"}
     tops = {module.partition(".")[0] for module in modules} - found
     if unread := sorted(top for top in tops if not top.isidentifier() or not importlib.util.find_spec(top)):
-        _warn(f"cannot follow the module {unread[0]} of -m or -c, so files and packages may be missing",
-              "list its packages with -p, and send any missing files with --input")
+        _report("unknown", f"cannot follow the module {unread[0]} of -m or -c, so files and packages may be missing",
+                "list its packages with -p, and send any missing files with --input")
 
 
 def _imported_modules(request: dict[str, Any]) -> set[str]:
     """Return the modules that the command and its files import, without those that Python finds in the project."""
     scripts, modules, code = (request.get(key, []) for key in ("scripts", "modules", "code"))
     trees = _parse_inline(code)
-    _warn_of_unread(set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees)), scripts + request.get("imports", []))
+    _report_unread(set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees)), scripts + request.get("imports", []))
     for name in scripts + request.get("imports", []):
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
@@ -127,7 +127,7 @@ def _find_needed(modules: set[str], followed: set[str]) -> Dependencies:
 
 
 def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files]:
-    """Return the files of each editable install that the job does not send yet. Warn about the other missing modules."""
+    """Return the files of each editable install that the job does not send yet. Report the other missing modules."""
     installs: dict[str, Files] = {}
     handled = set()
     for module, (path, name) in sorted(needed.files.items()):
@@ -143,13 +143,13 @@ def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files
                 members, links = package_files(path.parent)
                 files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in members})
                 if links:
-                    _warn(f"the units will not have the links in the package {top}, such as {links[0]}", "replace them by copies")
+                    _report(f"package:{top}", f"the units will not have the links in the package {top}, such as {links[0]}", "replace them by copies")
         else:
-            _warn(f"the units will not have the module {top} ({path})", "install it with pip but without -e, or copy it here")
+            _report(f"package:{top}", f"the units will not have the module {top} ({path})", "install it with pip but without -e, or copy it here")
     return installs
 
 
-def _warn_of_unsent_data(request: dict[str, Any]) -> None:
+def _report_unsent_data(request: dict[str, Any]) -> None:
     """An editable install that the scripts import from the job's folder is sent as local modules, so the user chooses its data."""
     sent = set(map(Path, request.get("inputs", [])))
     for path in map(Path, request.get("imports", [])):
@@ -157,8 +157,8 @@ def _warn_of_unsent_data(request: dict[str, Any]) -> None:
         if is_top and editable_distribution(path.parent.name, path.resolve(), tuple(sys.path)):
             files, links = package_files(path.parent)
             if data := [file for file in files + links if file.is_file() and file.suffix not in _CODE_SUFFIXES and file not in sent]:
-                _warn(f"the units will not have the data of the package {path.parent.name}, such as {data[0].as_posix()}",
-                      "if they need it, send it with --input")
+                _report("unknown", f"the units will not have the data of the package {path.parent.name}, such as {data[0].as_posix()}",
+                        "if they need it, send it with --input")
 
 
 def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
@@ -202,7 +202,7 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
 
 def main() -> None:
     try:
-        _warn_of_unsent_data(request := _receive())
+        _report_unsent_data(request := _receive())
         entries = entry_modules(request.get("programs", []))
         _choose(request | {"programs": list(entries)}, _imported_modules(request).union(*entries.values()), set())
     except SyntaxError as error:

@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from ._errors import GridError
+from ._errors import GridError, RiskError
 
 PROTOCOL = 1
-REVISION = 1  # the least that this package needs
+REVISION = 2  # the least that this package needs
 LAST_EVENTS = ("answer", "checked", "closed", "error")
 # Windows does not interrupt a wait for Ctrl-C, so long waits consist of steps of this length.
 INTERRUPT_SECONDS = 0.2
@@ -31,12 +31,15 @@ _sharing = threading.Lock()  # guards _processes
 
 def error_of(event: Event) -> GridError:
     """Convert an error event into an exception."""
+    return RiskError(message_of(event), event["risks"]) if "risks" in event else GridError(message_of(event), event["kind"])
+
+
+def message_of(event: Event) -> str:
     lines = []
     for problem in event.get("problems") or [event]:
         lines.append(": ".join(filter(None, [problem.get("field"), problem["message"]])))
-        if problem.get("hint"):
-            lines.append("hint: " + problem["hint"])
-    return GridError("\n".join(lines), event["kind"])
+        lines += ["hint: " + hint for hint in problem.get("hint", "").splitlines()]
+    return "\n".join(lines)
 
 
 def delete_scratch_file(path: Path) -> None:

@@ -27,7 +27,7 @@ def find_windows_paths(scripts: Iterable[Script], folder: Path, sent: Collection
     has_data = any(not name.endswith(".py") for name in sent)
     for script in scripts:
         if has_data and _JOIN_OR_SPLIT.search(script.text):
-            yield Lack("the backslash as a separator", f"in {script.name}", USE_SLASHES)
+            yield Lack("the backslash as a separator", f"in {script.name}", USE_SLASHES, topic="may-differ")
         for text in sorted(script.strings):
             if not (pattern := _as_glob(text)):
                 continue
@@ -35,9 +35,9 @@ def find_windows_paths(scripts: Iterable[Script], folder: Path, sent: Collection
             exact, any_case = _expressions(pattern)
             found = any_case.findall(sent_lines) + any_case.findall(_lines(local))
             if found and "\\" in text:
-                yield Lack(f"the Windows path {text}", f"in {script.name}", USE_SLASHES)
+                yield Lack(f"the Windows path {text}", f"in {script.name}", USE_SLASHES, topic=f"missing:{pattern}")
             elif other := next((name for name in found if not exact.fullmatch(name)), None):
-                yield Lack(f"the match of {text} with {other.strip('/')}", f"in {script.name}", _MATCH_CASE)
+                yield Lack(f"the match of {text} with {other.strip('/')}", f"in {script.name}", _MATCH_CASE, topic=f"missing:{pattern}")
 
 
 def _lines(names: Iterable[str]) -> str:

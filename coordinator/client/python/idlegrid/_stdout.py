@@ -6,7 +6,7 @@ import os
 import sys
 from typing import TextIO
 
-from ._notice import warning
+from ._notice import Notify, evidence
 from ._progress import Progress, printable
 from ._runner_stdout import START_MARK, TextFormat
 from ._windows import is_terminal
@@ -19,15 +19,15 @@ _LOCAL_ENCODINGS = ("utf-8-sig", "utf-16", "utf-32", "mbcs", "oem")
 class Stdout:
     """The standard output at the time of one map or submit. Calls encode text in its format, so that their bytes need no conversion."""
 
-    def __init__(self, progress: Progress) -> None:
-        self._progress, self._stream = progress, sys.stdout
+    def __init__(self, progress: Progress, notify: Notify) -> None:
+        self._progress, self._notify, self._stream = progress, notify, sys.stdout
         self.format = _format_of(sys.stdout) or _PLAIN
 
     def write(self, captured: bytes) -> None:
         """Print one call's output. Raise OSError or ValueError if the stream refuses it."""
         if not captured.startswith(START_MARK):
-            self._progress.note(warning("a call reopened /dev/stdout, which erases anything that it has printed before",
-                                        "write to sys.stdout, or open /dev/stdout for appending"))
+            self._notify(evidence("may-differ", "a call reopened /dev/stdout, which erases anything that it has printed before",
+                                  "write to sys.stdout, or open /dev/stdout for appending"))
         stream = sys.stdout if getattr(self._stream, "closed", False) else self._stream
         if stream is None or not (data := captured.removeprefix(START_MARK)):
             return
@@ -51,7 +51,7 @@ class Stdout:
         try:
             text = data.decode(encoding)
         except UnicodeDecodeError:
-            self._progress.note(warning(f"calls printed bytes that are not {encoding} text, which are shown as escapes"))
+            self._notify(evidence("harmless", f"calls printed bytes that are not {encoding} text, which are shown as escapes"))
             text = data.decode(encoding, "backslashreplace")
         return text.replace(newline, "\n")
 

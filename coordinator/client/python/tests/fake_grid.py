@@ -1,6 +1,8 @@
 """A stand-in for gridctl serve. It runs each unit in a real process that sees only the unit's files."""
 
+import atexit
 import contextlib
+import functools
 import io
 import itertools
 import json
@@ -26,6 +28,14 @@ TIMEOUT = 120
 STOPPED = 93  # A unit that exits with this code counts as stopped by a person.
 
 needs_links = unittest.skipIf(os.name == "nt", "Windows allows symbolic links only in Developer Mode")
+
+
+@functools.cache
+def _judge():
+    """Return a real gridctl, because only that sorts evidence into risks and notes."""
+    server = _server.Server(local=True, context=None)
+    atexit.register(server.close)
+    return server
 
 
 class FakeJob:
@@ -105,6 +115,8 @@ class FakeServer:
     def ask(self, request, **fields):
         if self.grid.files_server:
             return self.grid.files_server.ask(request, **fields)
+        if request == "judge":
+            return _judge().ask(request, **fields)
         if request == "describe":
             names = [file["path"] for file in json.loads(Path(fields["path"]).read_text())["files"]]
             return {"phrase": ", ".join(names), "names": names, "risks": []}
@@ -129,7 +141,7 @@ class FakeServer:
     def close(self):
         shutil.rmtree(self.scratch)
 
-    def check(self, emit, requests, path):
+    def check(self, emit, requests, path, accept_risks):
         requirements = Path(path).with_name("requirements.txt")
         self.grid.requirements.append(requirements.read_text().split())
         missing = self.grid.missing_package

@@ -124,6 +124,9 @@ func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, 
 		if line, err = lines.ReadBytes('\n'); err == nil && bytes.HasPrefix(line, []byte(`{"`)) { // Start-up code may print other lines.
 			err = json.Unmarshal(line, &m)
 		}
+		if m.Note.Name != "" {
+			err = cmp.Or(err, m.Note.Sort())
+		}
 		switch {
 		case m.Error != "":
 			return nil, nil, errors.New(m.Error)

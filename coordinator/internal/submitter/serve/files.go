@@ -31,6 +31,8 @@ func (h *handle) answer() (any, error) {
 		return start, h.flushTree()
 	case requestDescribe:
 		return describe(start, h.Path)
+	case requestJudge:
+		return judge(start, h.Path)
 	default:
 		return h.collect(start)
 	}

@@ -169,7 +169,9 @@ func (h *handle) follow(j servedJob, dir string) error {
 func (h *handle) notify(n notice.Notice) { h.server.out.send(h.noticeEvent(n)) }
 
 func (h *handle) noticeEvent(n notice.Notice) noticeEvent {
-	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, noticeParts{n.Kind, n.Text, n.Hint}}
+	parts := partsOf(n)
+	n.Kind = parts.Level
+	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, parts}
 }
 
 func (h *handle) sendWaiting(message string, held bool) {
@@ -205,7 +207,7 @@ func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Resu
 		job.Caller = warnings.Python
 	}
 	for _, w := range job.Of(notices) {
-		e.Warnings = append(e.Warnings, unitWarning{noticeParts{w.Kind, w.Text, w.Hint}, w.Topic})
+		e.Warnings = append(e.Warnings, unitWarning{partsOf(w.Notice), w.Topic})
 	}
 	if r.Status == ledger.Accepted {
 		h.accepted.Add(1)

@@ -41,7 +41,7 @@ func chooseOtherFiles(ctx context.Context, path string, o offer.Options) (r fold
 
 func (h *handle) offer(start header) (offerEvent, error) {
 	e := offerEvent{header: start}
-	collect := func(n notice.Notice) { e.Notices = append(e.Notices, noticeParts{n.Kind, n.Text, n.Hint}) }
+	collect := func(n notice.Notice) { e.Notices = append(e.Notices, partsOf(n)) }
 	r, choice, err := chooseOtherFiles(h.following, h.Path, offer.Options{Answers: h.server.answers, Notify: collect})
 	e.Files, e.Folders, e.Unsent, e.Listed = choice.Files, choice.Folders, choice.Unsent, choice.Listed
 	e.Whole, e.NeedsAnswer = choice.IsWhole(slices.Concat(r.Folders, choice.Folders)), choice.NeedsAnswer

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/timing"
@@ -22,7 +23,7 @@ import (
 const (
 	protocolVersion = 1
 	// protocolRevision grows with each addition that a client must be able to rely on.
-	protocolRevision = 1
+	protocolRevision = 2
 	// maxLine bounds a request in bytes, without its line ending.
 	maxLine       = 1 << 20
 	byteOrderMark = "\xef\xbb\xbf"
@@ -45,6 +46,7 @@ const (
 	requestFolders    = "folders"
 	requestOffer      = "offer"
 	requestFlush      = "flush"
+	requestJudge      = "judge"
 )
 
 type request struct {
@@ -67,7 +69,7 @@ type request struct {
 // fileRequests returns the requests about the user's files. The last release's Python package sends only those that hello lists.
 func fileRequests() []string {
 	return []string{
-		requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush,
+		requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders, requestOffer, requestFlush, requestJudge,
 	}
 }
 
@@ -119,7 +121,7 @@ func parseRequest(line []byte) (r request, err error) {
 	missing := ""
 	switch r.Request {
 	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders,
-		requestOffer, requestFlush:
+		requestOffer, requestFlush, requestJudge:
 		if r.Path == "" {
 			missing = "path"
 		} else if (r.Request == requestCollect || r.Request == requestFlush) && r.Into == "" {
@@ -133,7 +135,7 @@ func parseRequest(line []byte) (r request, err error) {
 	default:
 		return r, jobs.Errorf(jobs.Invalid,
 			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review, folders, "+
-				"offer or flush", r.Request)
+				"offer, flush or judge", r.Request)
 	}
 	if r.ID == "" {
 		missing = "id"
@@ -197,6 +199,15 @@ type noticeParts struct {
 	Level notice.Kind `json:"level"`
 	Text  string      `json:"text"`
 	Hint  string      `json:"hint,omitempty"`
+	Name  string      `json:"name,omitempty"`
+}
+
+// partsOf gives risks and notes the level of a warning, because clients need not know other levels. Their names identify them.
+func partsOf(n notice.Notice) noticeParts {
+	if n.Kind == notice.Risk || n.Kind == notice.Note {
+		n.Kind = notice.Warning
+	}
+	return noticeParts{n.Kind, n.Text, n.Hint, n.Name}
 }
 
 // timingEvent is a notice about long or restarted units.
@@ -249,6 +260,12 @@ type reviewEvent struct {
 	Rewritten []string         `json:"rewritten,omitempty"`
 }
 
+type judgeEvent struct {
+	header
+	Notes []noticeParts `json:"notes,omitempty"`
+	Error *errorEvent   `json:"error,omitempty"`
+}
+
 type describeEvent struct {
 	header
 	sent.Description
@@ -294,6 +311,7 @@ type errorEvent struct {
 	Message  string    `json:"message"`
 	Hint     string    `json:"hint"`
 	Problems []problem `json:"problems,omitempty"`
+	Risks    []string  `json:"risks,omitempty"`
 }
 
 type problem struct {
@@ -307,6 +325,9 @@ type problem struct {
 func newErrorEvent(id string, err error) errorEvent {
 	e := errorEvent{
 		header: header{"error", id}, Kind: strings.ReplaceAll(jobs.KindOf(err).String(), " ", "_"), Message: err.Error(), Hint: jobs.HintOf(err),
+	}
+	if stop, ok := errors.AsType[*risk.Error](err); ok {
+		e.Risks = risk.Names(stop.Risks)
 	}
 	problems, _ := errors.AsType[manifest.Problems](err)
 	for _, p := range problems {
