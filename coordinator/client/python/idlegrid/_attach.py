@@ -131,10 +131,13 @@ class Attacher:
                 self._paths[key] = path.as_posix(), None
         return self._paths[key]
 
-    def for_string(self, text: str) -> Attachment | None:
-        """Is for_path for a string. That may be data too, so it is never rewritten and must work on the PCs as it is."""
+    def for_string(self, text: str, topic: str) -> Attachment | None:
+        """Is for_path for a string. That may be data too, so it is never rewritten and must work on the PCs as it is.
+
+        topic is that of its Lack, if it does not work there.
+        """
         if text not in self._strings:
-            self._strings[text] = self._attach_string(text) if text.strip("./\\") and "\0" not in text else None
+            self._strings[text] = self._attach_string(text, topic) if text.strip("./\\") and "\0" not in text else None
         return self._strings[text]
 
     def check_argument(self, value: object, strings: set[str]) -> None:
@@ -155,10 +158,10 @@ class Attacher:
         members = tuple(self._members((os.path.join(folder, other), prefix + _respell(other, listed, base)) for other in others))
         return dataclasses.replace(file, members=members, snapshot=file) if members else file
 
-    def _attach_string(self, text: str) -> Attachment | None:
+    def _attach_string(self, text: str, topic: str) -> Attachment | None:
         if is_on_other_server(text):
             if re.match(r"\\\\[\w.-]+\\|//[\w-]+/", text):  # The others are more likely web addresses or comments.
-                self._lacks[Lack(text, "a string with a network path", _PASS_A_PATH)] = None
+                self._lacks[Lack(text, "a string with a network path", _PASS_A_PATH, topic=topic)] = None
             return None
         path = Path(text)
         if not os.path.exists(text):
@@ -173,9 +176,9 @@ class Attacher:
                 self.with_backslashes.append(text)
             return self._attach(os.path.abspath(text), located[0], text if os.path.isfile(text) else located[1])
         if located:
-            self._lacks[Lack(text, "a string that is not a path below the current folder", _PASS_A_PATH)] = None
+            self._lacks[Lack(text, "a string that is not a path below the current folder", _PASS_A_PATH, topic=topic)] = None
         else:
-            self._note_unreachable(path)
+            self._note_unreachable(path, topic)
         return None
 
     def _attach(self, home: str, real: Path, name: str) -> Attachment | None:
@@ -203,7 +206,7 @@ class Attacher:
             elif os.path.isfile(home):
                 yield self._store.put_file(located[0], name)
 
-    def _note_unreachable(self, path: Path) -> None:
+    def _note_unreachable(self, path: Path, topic: str = "") -> None:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
         relative = below_current_folder(absolute)
         is_inside, name = relative is not None, relative.as_posix() if relative else str(path)
@@ -211,8 +214,8 @@ class Attacher:
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):
-                self._lacks[Lack(name, "outside the current folder", "write files below the current folder", topic="lost:files")] = None
+                self._lacks[Lack(name, "outside the current folder", "write files below the current folder", topic=topic or "lost:files")] = None
         elif self._access.locate(path, hidden=True):
-            self._lacks[Lack(name, "hidden", "inputs", name)] = None
+            self._lacks[Lack(name, "hidden", "inputs", name, topic)] = None
         else:
-            self._lacks[Lack(name, "outside the current folder", "allow", str(real if real.is_dir() else real.parent))] = None
+            self._lacks[Lack(name, "outside the current folder", "allow", str(real if real.is_dir() else real.parent), topic)] = None

@@ -38,6 +38,7 @@ class Attributes:
     unmentioned: list[str] = field(default_factory=list)  # changed, but the code does not mention them
     private: list[str] = field(default_factory=list)  # changed, but they have text and the job is public
     computed: dict[str, list[str]] = field(default_factory=dict)  # the other names of each module
+    unused: set[str] = field(default_factory=set)  # those of them that the code does not mention, as module.name
     generators: list[str] = field(default_factory=list)  # random generators that start in the same state in every unit
 
 
@@ -77,7 +78,8 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pi
                 found.generators += [f"{module}.{name}.{member}" for member, part in _members(value)
                                      if _draws_numbers(part, namespace) and (changed or member not in unseeded_members)
                                      and not _is_in(part, namespace)]
-            if changed and not any(name in names for names in mentions):
+            is_mentioned = any(name in names for names in mentions)
+            if changed and not is_mentioned:
                 found.unmentioned.append(f"{module}.{name}")
             elif changed and not _can_send(value, sent_variables):
                 found.unsendable.append(f"{module}.{name}")
@@ -87,6 +89,7 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pi
                 found.changed.append((module, name, value))
             elif changed is None and not re.search("(?i)cache|memo(?!ry)", name):
                 found.computed[module].append(name)
+                found.unused.update([] if is_mentioned else [f"{module}.{name}"])
                 aliases += [(module, name, value, source.imported[name])] if name in source.imported else []
     originals = {(name, id(value)) for _, name, value in found.changed}
     found.changed += [(module, name, value) for module, name, value, original in aliases if (original, id(value)) in originals]

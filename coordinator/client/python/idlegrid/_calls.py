@@ -34,6 +34,7 @@ class Function:
     own_modules: frozenset[str]  # top-level names of the user's code
     distributions: set[str]
     attribute_digests: dict[str, str]  # of the local modules' computed attributes
+    unused_attributes: set[str]  # those of them that the calls' code does not mention
     settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
     user_files: dict[str, list[Attachment]]  # of all its calls, by the reason for which they are sent
     secrets: list[Secret]  # of all its calls

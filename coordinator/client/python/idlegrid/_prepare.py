@@ -98,7 +98,7 @@ class Preparer:
             has_whole_folder=others.is_whole, other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress, self._notify),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
-            attribute_digests=digest_attributes(attributes.computed),
+            attribute_digests=digest_attributes(attributes.computed), unused_attributes=attributes.unused,
             settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),
                       *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
             user_files={

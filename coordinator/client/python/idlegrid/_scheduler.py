@@ -489,8 +489,8 @@ class Scheduler:
         """Deliver a unit's files, unless the evidence so far has a risk. Return the error about the unit's risks."""
         function, inputs = calls[0].function, functools.cache(lambda: _inputs_of(calls))
         found = [*found, *unreturned(changes, function.folder)]
-        found += [evidence(f"value:{name}", f"the PCs have another value of {name}, because they import your modules afresh",
-                           "pass such values as arguments")
+        found += [evidence("unknown" if name in function.unused_attributes else f"value:{name}",
+                           f"the PCs have another value of {name}, because they import your modules afresh", "pass such values as arguments")
                   for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]
         consequence = f"a result of {function.name} is withheld"
         if risk := self._risks.judge(found, consequence):

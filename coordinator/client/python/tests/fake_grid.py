@@ -234,6 +234,15 @@ class GridTest(ProjectTest):
         self.stderr = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.enterContext(mock.patch.object(_executor, "Server", lambda local, context: FakeServer(self.grid)))
 
+    @contextlib.contextmanager
+    def assert_risks(self, names, *texts):
+        """Expect a RiskError with exactly these risks, and with some texts in its message."""
+        with self.assertRaises(idlegrid.RiskError) as raised:
+            yield raised
+        self.assertEqual(raised.exception.risks, names.split(), raised.exception)
+        for text in texts:
+            self.assertIn(text, str(raised.exception))
+
     def executor(self, **options):
         executor = idlegrid.Executor(**options)
         self.addCleanup(executor.shutdown, cancel_futures=True)

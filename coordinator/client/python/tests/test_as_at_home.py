@@ -60,8 +60,9 @@ class Files(HomeTest):
             self.write(name, "")
         names = self.script("import pathlib\ndef names(folder): return sorted(p.name for p in pathlib.Path(folder).rglob('*.*'))")["names"]
         for folder in (Path("data"), "data/", self.project / "data"):
-            self.assertEqual(self.call(names, folder), ["a.csv", "b.csv"])
-        self.assert_shown('data/.key (hidden): use inputs=["data/.key"]')
+            with self.assert_risks("missing:data/.key", 'data/.key (hidden)\nhint: use inputs=["data/.key"]'):
+                self.call(names, folder)
+            self.assertEqual(self.call(names, folder, accept_risks="missing:data/.key"), ["a.csv", "b.csv"])
 
     def test_inputs_may_be_an_empty_folder(self) -> None:
         Path("texts").mkdir()
@@ -104,16 +105,19 @@ class Files(HomeTest):
         self.assertEqual(self.call(count, "a.db"), 2)
         self.assertNotIn("warning", self.stderr.getvalue())
 
-    def test_warnings_name_what_unobserved_calls_lack(self):
+    def test_risks_name_what_unobserved_calls_lack(self):
         for name in ("a.ini", "main.txt", "x.dat"):
             self.write(name, "")
         self.enterContext(mock.patch.dict(os.environ, FACTOR="3"))
         f = self.script("import os\nINI = 'a.ini'\nopen('main.txt').close()\ndef f(_): return os.path.exists(INI), os.getenv('FACTOR')")["f"]
         self.assertEqual(self.call(f, "x.dat", env="FACTOR", inputs=["a.ini"]), (True, "3"))
         self.assertNotIn("warning", self.stderr.getvalue())
-        self.assertEqual(self.call(f, "x.dat"), (False, None))
-        self.assert_shown('a.ini (mentioned in f): use inputs=["a.ini"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
-        self.assertEqual(self.stderr.getvalue().partition("earlier in this run:")[2].count("warning:"), 2)
+        with self.assert_risks("unset:FACTOR", '$FACTOR (mentioned in f)\nhint: use env=["FACTOR"]'):
+            self.call(f, "x.dat")
+        self.assertEqual(len(self.grid.jobs), 1)
+        with self.assert_risks("missing:a.ini", 'a.ini (mentioned in f)\nhint: use inputs=["a.ini"]'):
+            self.call(f, "x.dat", env="FACTOR")
+        self.assertEqual(self.call(f, "x.dat", accept_risks=["unset:FACTOR", "missing:a.ini"]), (False, None))
         self.assertNotIn("trial run", self.stderr.getvalue())
 
     def test_a_file_that_any_unobserved_unit_returns_is_an_output(self):
@@ -129,9 +133,8 @@ class Files(HomeTest):
         self.write("a.ini", "")
         f = self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"]
         for self.grid.observation in ("{", "[]", '{"listed": [7]}', "\x1b[2J\ud800", "[" * 100_000):
-            self.stderr.seek(0), self.stderr.truncate()
-            self.assertIs(self.call(f), False)
-            self.assert_shown("a.ini (mentioned in f)")
+            with self.assert_risks("missing:a.ini"):
+                self.call(f)
 
     def keep_a_file_at_home(self):
         """Calls that have the whole folder get no trial runs."""
@@ -142,7 +145,7 @@ class Files(HomeTest):
 
     def test_later_rounds_of_a_function_get_no_trials(self):
         self.keep_a_file_at_home()
-        with self.executor() as grid:
+        with self.executor(accept_risks="missing:*") as grid:  # The functions bring this module, which mentions that file.
             for self.grid.observation, label in [(None, "a"), ("{}", "b"), ("{}", "c"), ("{}", "d")]:
                 grid.submit(lambda: label).result()
             for _ in range(2):
@@ -194,8 +197,8 @@ class Files(HomeTest):
         with self.executor() as grid:
             grid.submit(f, False).result()
             self.assertNotIn("warning", self.stderr.getvalue())
-            grid.submit(f, True).result()
-        self.assert_shown("a.ini (mentioned in f)")
+            with self.assert_risks("missing:a.ini"):
+                grid.submit(f, True).result()
 
     def test_trials_are_repeated_once_if_a_missing_file_appears(self):
         self.keep_a_file_at_home()
@@ -207,11 +210,11 @@ class Files(HomeTest):
         self.assertEqual(self.rounds_with_trials(), [0, 2])
         self.assert_shown("a call looked for 1.ini")
 
-    def test_a_trial_that_was_cut_short_keeps_the_warning_about_a_mention(self):
+    def test_a_trial_that_was_cut_short_keeps_the_risk_of_a_mention(self):
         self.write("a.ini", "")
         self.grid.observation = '{"partial": true}'
-        self.call(self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"])
-        self.assert_shown("a.ini (mentioned in f)")
+        with self.assert_risks("missing:a.ini"):
+            self.call(self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"])
 
     def test_a_failed_review_loses_no_result(self):
         self.keep_a_file_at_home()
@@ -228,24 +231,25 @@ class Files(HomeTest):
             doomed.unlink()
 
         Path("figures").mkdir()
-        self.call(work, self.write("mine.txt", "old"), self.write("doomed.txt", ""))
+        with self.assert_risks("kept:*.py kept:*.txt kept:.profile", "wrote numpy.py", "wrote .profile", "replace_files=True"):
+            self.call(work, self.write("mine.txt", "old"), self.write("doomed.txt", ""))
         self.assertEqual(sorted(os.listdir()), [".idlegrid", "doomed.txt", "figures", "mine.txt", "run.sh"])
         kept = next(Path(".idlegrid").rglob("mine.txt"))
         self.assertEqual([Path(name).read_text() for name in ("figures/a.png", "mine.txt", kept)], ["new", "old", "new"])
         self.assertTrue(os.access("run.sh", os.X_OK))
-        self.assert_shown("deleted doomed.txt", "wrote numpy.py", "wrote .profile", "replace_files=True")
+        self.assert_shown("note: calls deleted doomed.txt")
         self.call(Path.write_text, Path("mine.txt"), "new", replace_files=True)
         self.assertEqual(Path("mine.txt").read_text(), "new")
 
     def test_a_clash_is_named(self):
-        list(self.executor(replace_files=True).map(lambda text: Path("out.txt").write_text(text), "ab"))
+        with self.assert_risks("kept:*.txt", "another call wrote different contents"):
+            list(self.executor(replace_files=True).map(lambda text: Path("out.txt").write_text(text), "ab"))
         self.assertEqual(Path("out.txt").read_text(), "a")
-        self.assert_shown("another call wrote different contents")
 
     def test_appends_of_several_units_are_named(self):
         append = self.script("def f(_):\n    open('empty', 'w')\n    with open('log.txt', 'a') as log: log.write('x')")["f"]
-        list(self.executor().map(append, "ab"))
-        self.assert_shown("wrote the same contents to log.txt, and")
+        with self.assert_risks("repeated:log.txt"):
+            list(self.executor().map(append, "ab"))
 
     def test_reading_a_database_with_a_log_changes_nothing(self):
         database = self.enterContext(contextlib.closing(sqlite3.connect("a.db", isolation_level=None)))
@@ -262,9 +266,9 @@ class Files(HomeTest):
         self.grid.wait_for(lambda: self.grid.jobs)
         older.replace("a.txt")
         self.grid.resume()
-        future.result()
+        with self.assert_risks("kept:*.txt", "changed here since the call was submitted"):
+            future.result()
         self.assertEqual(Path("a.txt").read_text(), "mine")
-        self.assert_shown("changed here since the call was submitted")
 
     def test_hidden_dependencies_of_a_function_are_named(self):
         import sklearn.pipeline
@@ -275,8 +279,11 @@ class Files(HomeTest):
         self.enterContext(mock.patch.object(sys, "argv", ["script.py", "2"]))
         f = self.script("import os, sys\nKEYS = ['RATE']\ndef f(path, _):\n"
                         "    return [os.getenv(key) for key in KEYS], len(sys.argv), len(list(path.parent.glob('*.csv')))")["f"]
-        self.call(f, Path("data/a.csv"), {"dir": "train"})
-        self.assert_shown("$RATE", "sys.argv (", "train (an argument")
+        with self.assert_risks("value:sys.argv"):
+            self.call(f, Path("data/a.csv"), {"dir": "train"})
+        with self.assert_risks("unset:RATE"):
+            self.call(f, Path("data/a.csv"), {"dir": "train"}, accept_risks="value:sys.argv")
+        self.assert_shown("note: calls lack train (an argument")
         self.call(len, sklearn.pipeline.Pipeline([("dir", "passthrough")]))
         self.assertNotIn("dir (", self.stderr.getvalue())
 
@@ -287,13 +294,14 @@ class Files(HomeTest):
             os.makedirs("new/deep")
 
         Path("empty").mkdir()
-        self.call(work, self.write("large", "x" * (2 << 20)), Path("empty"))
-        self.assert_shown("made link as symbolic links", "the empty folders new/deep, which")
+        with self.assert_risks("lost:files", "made link as symbolic links"):
+            self.call(work, self.write("large", "x" * (2 << 20)), Path("empty"))
+        self.assert_shown("the empty folders new/deep, which")
 
     def test_a_call_that_reads_modification_times_is_named(self):
         field = "st_MTIME".lower()  # This module is sent with the calls of other tests, so it must not have the name.
-        self.call(self.script(f"def age(path): return path.stat().{field}")["age"], self.write("a.txt", ""))
-        self.assert_shown(f"the files' modification times (used by {field})")
+        with self.assertRaisesRegex(idlegrid.RiskError, rf"(?s)the files' modification times \(used by {field}\).*attribute:"):
+            self.call(self.script(f"def age(path): return path.stat().{field}")["age"], self.write("a.txt", ""))
 
     def test_a_named_map_resumes_after_its_files_have_returned(self):
         self.write("data/a", "")
@@ -318,10 +326,10 @@ class State(HomeTest):
         self.assertEqual((len(set(sum(runs[0], ()))), runs[0]), (200, runs[1]))
         self.assertNotIn("warning", self.stderr.getvalue())
 
-    def test_a_copied_generator_causes_a_warning(self):
+    def test_a_copied_generator_causes_a_note(self):
         rng = np.random.default_rng(0)
         list(self.executor().map(self.cell("def f(own): return own.random()")["f"], rng.spawn(2)))
-        self.assertNotIn("warning", self.stderr.getvalue())
+        self.assertNotIn("generator", self.stderr.getvalue())
         self.call(lambda: rng.random())
         list(self.executor().map(lambda shared: shared.random(), [rng] * 2))
         self.assert_shown("generator in a variable of", "generator in an argument of several calls")
@@ -349,7 +357,9 @@ class State(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
         names["settings"].THIRD = 5
         self.call(names["f"])
-        self.assert_shown("other values of settings.THIRD,")
+        self.assert_shown("note: the PCs have another value of settings.THIRD,")
+        with self.assert_risks("value:settings.THIRD"):
+            self.call(self.script("import settings\ndef f(): return settings.THIRD")["f"])
 
     def test_a_writable_memmap_is_refused(self):
         self.addCleanup(gc.collect)  # Windows cannot delete a mapped file.
@@ -395,8 +405,8 @@ class Libraries(HomeTest):
         self.write("src/linking/__init__.py", "")
         (self.project / "src/linking/plugin.py").symlink_to("__init__.py")
         sys.path.append(str(self.project / "src"))
-        self.call(self.script("import linking\ndef f(): return linking.__name__")["f"])
-        self.assert_shown("a link in the package linking")
+        with self.assert_risks("package:linking", "a link in the package linking"):
+            self.call(self.script("import linking\ndef f(): return linking.__name__")["f"])
 
     def test_an_editable_install_brings_its_data_and_version(self):
         source = self.root / "elsewhere"

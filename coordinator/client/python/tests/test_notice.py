@@ -18,6 +18,10 @@ class NoticeTest(unittest.TestCase):
     def test_fields_count_more_than_words(self):
         self.assertEqual(notice_of({"message": "wrote a", "level": "warning", "text": "a", "hint": "b"}), warning("a", "b"))
 
+    def test_a_named_warning_is_a_note_that_always_appears(self):
+        Progress(False).note(notice_of({"level": "warning", "text": "a", "name": "harmless"}))
+        self.assertEqual(self.stderr.getvalue(), "idlegrid: note: a\n")
+
     def test_the_level_decides_what_is_shown(self):
         for progress in Progress(False), Progress(True):
             for notice in 2 * [info("warnings.py is sent"), Notice("detail", "hidden"), warning("a", "b")]:

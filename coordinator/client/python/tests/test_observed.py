@@ -31,15 +31,20 @@ class Observed(ProjectTest):
         cls.enterClassContext(idlegrid.Executor(local=True))  # The tests share its gridctl.
 
     def warnings_of(self, source, *values, files=(), **options):
-        """Call the source's f with each value in turn, in a job of its own. Return the warnings without their repetition at the end."""
+        """Call the source's f with each value in turn, in a job of its own. Return the messages and errors, and set self.risks."""
         for name in files:
             self.write(name, "1")
         importlib.invalidate_caches()
         source = "import os\nfrom pathlib import Path\n" + source
         f = self.cell(source, str(self.write("script.py", source)))["f"]
+        self.risks = []
         with contextlib.redirect_stderr(io.StringIO()) as stderr, idlegrid.Executor(local=True, progress=False, **options) as grid:
             for value in values:
-                grid.submit(f, value).result()
+                try:
+                    grid.submit(f, value).result()
+                except idlegrid.RiskError as error:
+                    self.risks += error.risks
+                    print(error, file=stderr)
         return stderr.getvalue().partition("idlegrid: earlier in this run")[0]
 
     def test_computed_names_give_one_warning(self):
@@ -53,6 +58,14 @@ class Observed(ProjectTest):
         with mock.patch.object(Unsent, "review", autospec=True, side_effect=Unsent.review) as review:
             self.assertEqual(self.warnings_of("def f(n): return os.path.exists(f'absent{n}')", 1, 2, 3), "")
         self.assertEqual([call.args[2] for call in review.call_args_list], ['{"missing":["absent1"]}', "", ""])
+
+    def test_files_that_stay_at_home_with_the_folder_are_risks(self):
+        for expression, name in ("os.path.exists('.env')", ".env"), ("len(list(Path().glob('logs/*.log')))", "logs/*.log"):
+            source = f"def f(_): return {expression}"
+            shown = self.warnings_of(source, 1, files=[".env", "logs/a.log"], send_folder=True)
+            self.assertEqual(self.risks, [f"missing:{name}"], shown)
+            self.assertIn(f'use inputs=["{name}"]', shown)
+            self.assertEqual(self.warnings_of(source, 1, send_folder=True, inputs=[name]), "")
 
     def test_a_folder_is_listed_through_a_variable(self):
         shown = self.warnings_of("def f(path): return len(list(path.parent.glob('*.csv')))", Path("data/a.csv"), files=["data/a.csv", "data/b.csv"])
@@ -88,13 +101,14 @@ class Observed(ProjectTest):
     def test_a_later_call_appends_to_the_file_of_an_earlier_one(self):
         self.assertIn("b.txt", self.warnings_of("def f(_):\n    with open('b.txt', 'a') as log: log.write('x')", 1, 2))
 
-    def test_files_in_the_home_folder_give_one_warning(self):
+    def test_files_in_the_home_folder_are_lost(self):
         shown = self.warnings_of("def f(name): (Path.home() / name).write_text('x')", "a", "b")
-        self.assertEqual(shown, 'idlegrid: warning: files of the calls are missing: files outside the working directory are not returned: "~/a"\n')
+        self.assertIn('files outside the working directory are not returned: "~/a"\n', shown)
+        self.assertEqual(self.risks, ["lost:files"] * 2)
 
-    def test_a_missing_program_gives_one_warning(self):
+    def test_a_missing_program_is_a_risk(self):
         shown = self.warnings_of("def f(n): os.system(f'no-such-tool > {n}.txt')", 1, 2)
-        self.assertEqual(shown.count('warning: calls could not find the program "no-such-tool"'), 1, shown)
+        self.assertEqual((self.risks, os.path.exists("1.txt")), (["program:no-such-tool"] * 2, False))
         self.assertIn("packages=", shown)
 
     def test_background_processes_of_a_call_may_finish(self):
@@ -104,8 +118,8 @@ class Observed(ProjectTest):
 
     def test_a_killed_background_process_is_named(self):
         shown = self.warnings_of("def f(_): os.system('echo 1 > kept.txt; sleep 600 &')", 1)
-        self.assertRegex(shown, '^idlegrid: warning: calls left background processes that were killed, .*"sleep"\n')
-        self.assertEqual(Path("kept.txt").read_text(), "1\n")
+        self.assertRegex(shown, 'calls left background processes that were killed.*"sleep"\n')
+        self.assertEqual((self.risks, next(Path(".idlegrid").rglob("kept.txt")).read_text()), (["lost:processes"], "1\n"))
 
     def test_open_pools_and_helpers_are_no_background_processes(self):
         for statement in [

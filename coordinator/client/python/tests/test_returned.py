@@ -17,6 +17,6 @@ class ReturnedModules(GridTest):
         self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
         write = self.cell("def f(): open('generated.py', 'w').close()")["f"]
         for options, arrives in ({}, False), ({"replace_files": True}, False), ({"trust_results": True}, True):
-            with self.executor(progress=False, **options) as grid:
+            with self.executor(accept_risks="kept:*.py", **options) as grid:
                 grid.submit(write).result()
             self.assertEqual(os.path.exists("generated.py"), arrives, options)

@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 from fake_grid import TIMEOUT, GridTest
+from idlegrid import RiskError
 from idlegrid._scheduler import Scheduler
 from idlegrid._server import Server
 
@@ -40,10 +41,11 @@ class Attributes(CallTest):
         config = self.module("config", "KEY = 'default'\ndef f(): return KEY")
         captures = self.cell("TEXT = 'hunter2'\ndef f(): return TEXT")["f"]
         for config.KEY in (b"hunter2", [{"a": ("hunter2",)}], {"hunter2": 1}, SimpleNamespace(a="hunter2"), captures, "hunter2"):
-            self.assertEqual(self.call(config.f), "default")
+            with self.assert_risks("value:config.KEY", "because text may be a secret", "as an argument"):
+                self.call(config.f)
+            self.assertEqual(self.call(config.f, accept_risks="value:config.KEY"), "default")
         self.assertFalse(self.was_sent(b"hunter2"))
-        self.assertEqual(self.stderr.getvalue().count("values of config.KEY, because text may be a secret"), 2 * 6)  # with the repeats
-        self.assert_shown("as an argument")
+        self.assertEqual(len(self.grid.jobs), 6)
         self.assertEqual([self.call(config.f, group="finance"), self.call(config.f, local=True)], ["hunter2"] * 2)
 
     def test_an_attribute_that_the_code_does_not_mention_stays_here(self):
@@ -113,7 +115,7 @@ class ReturnedFiles(CallTest):
 
     def flush_requests(self, function, **options):
         server = self.grid.files_server
-        with mock.patch.object(server, "ask", wraps=server.ask) as ask, self.executor(progress=False) as grid:
+        with mock.patch.object(server, "ask", wraps=server.ask) as ask, self.executor(accept_risks="kept:*.exe") as grid:
             list(grid.map(function, [0], **options))
         return [(*call.args, call.kwargs["now"], call.kwargs["path"]) for call in ask.call_args_list if "now" in call.kwargs]
 
@@ -135,21 +137,18 @@ class ReturnedFiles(CallTest):
         write = self.cell("def f(files):\n    for name, text in files: open(name, 'w').write(text)")["f"]
         first = [("a.db", "1"), ("b.db-wal", "1")]
         second = [(name, "2") for name in "a.db a.db-wal a.db.wal a.db-journal a.db-shm b.db b.db-wal b.db-shm c.db c.db-wal".split()]
-        list(self.executor().map(write, [first, second]))
+        with self.assertRaisesRegex(RiskError, "a database and its log are delivered only together"):
+            list(self.executor().map(write, [first, second]))
         self.assertEqual({name: Path(name).read_text() for name in self.delivered()}, dict(first, **{"c.db": "2", "c.db-wal": "2"}))
         self.assertEqual(len(list(Path(".idlegrid/_kept").rglob("*.db*"))), 8)
-        self.assert_shown("a database and its log are delivered only together")
 
     @unittest.skipUnless(os.name == "posix", "needs the executable bit")
     def test_programs_stay_off_the_path_and_pickled_models_need_trust(self):
-        def work():
-            for name in ("hello", "data.txt", "x.pt", "x.pth", "x.ckpt"):
-                Path(name).write_text("#!/bin/sh\n")
-            os.chmod("hello", 0o755)
-
+        work = self.cell("import os\ndef f():\n    for name in 'hello data.txt x.pt x.pth x.ckpt'.split(): open(name, 'w').write('#!/bin/sh')\n"
+                         "    os.chmod('hello', 0o755)")["f"]
         search_path = os.environ["PATH"]
         for entry in (".", "", self.project):
-            with mock.patch.dict(os.environ, PATH=f"{search_path}{os.pathsep}{entry}"):
+            with mock.patch.dict(os.environ, PATH=f"{search_path}{os.pathsep}{entry}"), self.assert_risks("kept:*.ckpt kept:*.pt kept:*.pth kept:hello"):
                 self.call(work)
             self.assertEqual(self.delivered(), ["data.txt"])
         self.call(work, trust_results=True)
@@ -162,8 +161,8 @@ class Arguments(CallTest):
     def test_a_top_level_folder_is_named(self):
         self.call(len, [Path("/"), Path("/tmp"), Path("/dev"), Path("/dev/null"), Path("/no-such-folder")])
         self.assertEqual(self.stderr.getvalue(), "")
-        self.assertEqual(self.call(str, Path("/home")), "/home")
-        self.assert_shown("/home (outside the current folder): use allow=")
+        with self.assert_risks("missing:/home", "/home (outside the current folder)\nhint: use allow="):
+            self.call(str, Path("/home"))
 
 
 class Upgrades(CallTest):
@@ -204,5 +203,5 @@ class SilentDifferences(CallTest):
         options = {"initializer": names["start"], "initargs": [5]}
         self.assertEqual([self.call(names["g"], 1, **options), self.call(names["apply"], names["same"], 1, **options)], [5, 1])
         self.assertEqual(self.stderr.getvalue(), "")
-        self.call(names["apply"], names["g"], 1, **options)
-        self.assert_shown("functions in the arguments of apply have their own copies of RATE,")
+        with self.assert_risks("value:RATE", "functions in the arguments of apply have their own copies of RATE,"):
+            self.call(names["apply"], names["g"], 1, **options)
