@@ -13,6 +13,7 @@ from ._decode import UntrustedResultError, decode
 from ._errors import CallFailedError, RemoteTraceback, RiskError
 from ._failures import CallFuture, Failures
 from ._files import Attachment
+from ._notice import Notice
 from ._pickling import Pickled, References
 from ._progress import printable
 from ._secrets import Secret
@@ -42,6 +43,7 @@ class Function:
     stdout: Stdout
     has_whole_folder: bool = False  # Its calls need no trial runs.
     other_files: list[str] | None = None  # that go with the folder; None if that is not sent
+    notices: list[Notice] = field(default_factory=list)  # about the values and arguments that its calls get or lack
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:

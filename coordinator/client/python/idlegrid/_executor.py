@@ -197,9 +197,10 @@ class Executor(concurrent.futures.Executor):
         return self._preparer.new_pickler()
 
     def _admit(self, function: Function, ask: bool = True) -> None:
-        """Check that a function's packages exist, and that its files and values may be sent."""
+        """Check that a function's packages exist, that its files and values may be sent, and that its calls lack none."""
         self._environment.require(function.distributions, set(function.references.modules), functools.partial(self._sent.add, function, ask))
         self._sent.add(function, ask)
+        self._risks.notify(*function.notices)
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object, snapshot: Snapshot) -> Future[T]:
         [call] = self._preparer.prepare(pickler, fn, [arguments], snapshot, name_of(timed_as))

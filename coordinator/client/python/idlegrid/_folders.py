@@ -57,7 +57,7 @@ class Folders:
     def _ask(self, current: str, texts: Set[str], values: Set[str]) -> tuple[tuple[Attachment, ...], list[str]]:
         answer = self._server.ask_about("folders", {"dir": current, "scripts": [{"text": text} for text in sorted(texts)], "values": sorted(values)})
         if answer["warning"]:
-            self._notify(evidence("unknown", answer["warning"]))
+            self._notify(evidence("unknown", answer["warning"])._replace(topic="folders"))
         names = dict.fromkeys(filter(None, map(self._allowed_part, answer["folders"])))
         return tuple(map(folder_named, names)), [os.path.normpath(os.path.join(current, name)) for name in answer["listed"]]
 

@@ -68,7 +68,7 @@ class Preparer:
         return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings))
 
     def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], snapshot: Snapshot, name: str = "") -> list[Call]:
-        """Return a call of fn for each of the pickled arguments. Raise RiskError if they lack a value or an argument's file."""
+        """Return a call of fn for each of the pickled arguments."""
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
         name, variables = name or name_of(fn), self._settings.variables.current()
@@ -131,7 +131,7 @@ class Preparer:
         given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        self._notify(*notices, *evidence_of(lacks, self._settings.is_public, others.unsent))
+        function.notices = notices + evidence_of(lacks, self._settings.is_public, others.unsent)
         self.unsent.add(function, calls, scripts, others.unsent)
         return calls
 

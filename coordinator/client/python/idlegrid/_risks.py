@@ -4,11 +4,9 @@ import functools
 from collections.abc import Iterable
 
 from ._errors import RiskError
-from ._notice import Notice, notice_of
+from ._notice import Notice
 from ._progress import Progress
 from ._server import Event, Server, message_of
-
-NOT_SENT = "the calls were not sent"
 
 
 class Risks:
@@ -29,12 +27,13 @@ class Risks:
         for notice in notices:
             if not notice.name:
                 self._progress.note(notice)
-        if error := self.judge((notice for notice in notices if notice.name), NOT_SENT):
+        if error := self.judge((notice for notice in notices if notice.name), "the calls were not sent"):
             raise error
 
     def _ask(self, evidence: tuple[Notice, ...], consequence: str) -> Event | None:
         entries = [notice._asdict() for notice in evidence]
         answer = self._server.ask_about("judge", {"evidence": entries, "accept_risks": self.accepted, "consequence": consequence})
-        for entry in answer.get("notes", ()):
-            self._progress.note(notice_of(entry))
+        for notice in evidence:
+            if notice.name in answer.get("notes", ()):
+                self._progress.note(notice)
         return answer.get("error")

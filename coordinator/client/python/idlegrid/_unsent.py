@@ -126,18 +126,19 @@ class Unsent:
             answer = self._server.ask_about("review", unit | {"stderr": stderr})
         except (OSError, GridError) as error:
             return [evidence("unknown", f"cannot check which files the calls lacked: {error}")]
-        observed = [missing["name"] for missing in answer.get("observed", ())]
         if any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
-            work.unsettled.update(observed, (missing["name"] for missing in answer.get("unsettled", ())))
+            work.unsettled.update(missing["name"] for missing in answer.get("unsettled", ()))
             if observation:
                 with self._lock:
-                    work.trials.add_review(unit, observed)
+                    work.trials.add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
         work.rewritten.update(answer.get("rewritten", ()))
         work.outputs.update({missing["name"] for missing in mentioned} - {missing["name"] for missing in answer.get("mentioned", ())})
         self._warn_of_observed(function, answer.get("observed", ()))
         if reported := answer.get("reported", ()):
-            had = {*names, *function.folder_names, *file_names(a for call in calls for a in (*call.function.attachments, *call.arguments.attachments))}
-            reported = [missing for missing in reported if missing["name"] not in had]
+            sent = file_names(file for call in calls for file in (*call.function.attachments, *call.arguments.attachments))
+            had = {path for name in (*names, *function.folder_names, *sent) for path in (Path(name), *Path(name).parents)}
+            had.update(map(Path, function.references.sources))  # A warning or traceback starts with the path of the script.
+            reported = [missing for missing in reported if Path(missing["name"]) not in had]
         return evidence_of(map(_lack_of, reported), self._is_public, work.offered)
 
     def rewritten(self, function: Function) -> list[str]:

@@ -144,7 +144,8 @@ class Consent(GridTest):
 
     def test_accepting_adds_no_file_and_never_covers_everything(self) -> None:
         self.write("token.txt", "hunter2")
-        self.assertEqual(self.call(self.cell("import os\ndef f(): return os.path.exists('token' + '.txt')")["f"], accept_risks="token.txt"), False)
+        self.assertEqual(self.call(self.cell("import os\ndef f(): return os.path.exists('token' + '.txt')")["f"],
+                                   accept_risks=["token.txt", "missing:token.txt"]), False)
         for name in ["*", "**/*", "*.*", ""]:
             self.assertRaisesRegex(idlegrid.GridError, "cannot accept the risk", idlegrid.Executor, accept_risks=[name])
         self.assertRaises(TypeError, idlegrid.Executor, accept_risks=True)
@@ -239,7 +240,8 @@ class Consent(GridTest):
         f = self.script("PASSWORD = 'hunter2'\nkey, sort_key, OPTIONS = 'customer_id', 'customer_id', {'label_key': 'target'}\n"
                         "def f(*values): return key, sort_key, OPTIONS['label_key'], len(values)")
         self.assertEqual(self.call(f, "4096", "1", "test", str(self.project), "https://example.com:80/a@b", "mysql://{}:{}@db",
-                                   {"token": "1990s", "secretion": "high", "PASS": "pass", "qc_pass": "True", "password": "", "password_file": "a"}),
+                                   {"token": "1990s", "secretion": "high", "PASS": "pass", "qc_pass": "True", "password": "", "password_file": "a"},
+                                   accept_risks="missing:*"),
                          ("customer_id", "customer_id", "target", 7))
 
     def assert_is_resumed_but_not_sent_again(self, function: Any, item: object) -> None:

@@ -49,9 +49,9 @@ class Environ(GridTest):
         for value, read in REFERENCES.items():
             with self.subTest(value):
                 cell = self.cell(f"{IMPORTS}e = {value}\nf = lambda _: {read}\ng = lambda e: {read}")
-                _, messages, has_secret = self.call(cell["f"], 0)
-                self.assertFalse(has_secret)
-                self.assertRegex(messages, "(?s)warning.*MARK")
+                with self.assert_risks("unset:MARK"):
+                    self.call(cell["f"], 0)
+                self.assertFalse(self.call(cell["f"], 0, accept_risks="unset:MARK")[2])
                 result, messages, has_secret = self.call(cell["g"], cell["e"], env={"MARK": "given"})
                 self.assertEqual((os.fsdecode(result), has_secret), ("given", False))
                 self.assertNotIn("warning", messages)
@@ -59,7 +59,7 @@ class Environ(GridTest):
                 with mock.patch.dict(os.environ, MARK="other"):
                     self.assertEqual(fingerprint(cell["g"], [cell["e"]], [], ()), before)
 
-    def test_an_alias_in_the_source_gets_a_warning(self):
+    def test_an_alias_in_the_source_is_a_risk(self):
         bodies = ["from os import environ as e; e.get('MARK')", "get = os.environ.get; get('MARK')"]
         bodies += ["os.environb.get(b'MARK')"] * os.supports_bytes_environ
         for number, body in enumerate(bodies):
@@ -67,7 +67,8 @@ class Environ(GridTest):
                 source = f"import os\ndef f(_): {body}"
                 script = runpy.run_path(str(self.write(f"script{number}.py", source)), run_name="__main__")
                 for variables in script, self.cell(source):
-                    self.assertRegex(self.call(variables["f"], 0)[1], "(?s)warning.*MARK")
+                    with self.assert_risks("unset:MARK"):
+                        self.call(variables["f"], 0)
 
     def test_a_copy_is_refused_without_its_values(self):
         copies = ["os.environ.copy()", "[{**os.environ, 'X': '1'}]", "list(map('='.join, os.environ.items()))"]

@@ -295,7 +295,7 @@ class Arguments(GridTest):
 
     def test_hidden_files_need_inputs(self):
         secret = self.write(".env", "S").relative_to(self.project)
-        self.assertIsInstance(self.executor().submit(lambda: secret.read_text()).exception(TIMEOUT), FileNotFoundError)
+        self.assertIsInstance(self.executor(accept_risks="missing:.env").submit(lambda: secret.read_text()).exception(TIMEOUT), FileNotFoundError)
         self.assertEqual(self.executor(inputs=".env").submit(lambda: open(".env").read()).result(TIMEOUT), "S")
 
     def test_a_file_in_a_variable_is_announced(self):
@@ -305,12 +305,13 @@ class Arguments(GridTest):
 
     def test_strings_are_never_rewritten(self):
         name = str(self.write("a.txt", "A"))
-        self.assertEqual(self.executor().submit(lambda *names: (names, os.path.exists("a.txt")), name).result(TIMEOUT), ((name,), False))
+        grid = self.executor(accept_risks="missing:*")
+        self.assertEqual(grid.submit(lambda *names: (names, os.path.exists("a.txt")), name).result(TIMEOUT), ((name,), False))
 
     def test_a_bound_object_or_a_hidden_link_sends_no_file(self):
         Path(".env").symlink_to(self.write("key.json", "K"))
         names = self.cell("import os\nclass Tool:\n    def sees(self, _): return os.listdir()\ntool = Tool()\ntool.key = 'key.json'")
-        self.assertEqual(self.executor().submit(names["tool"].sees, ".env").result(TIMEOUT), [])
+        self.assertEqual(self.executor(accept_risks="missing:.env").submit(names["tool"].sees, ".env").result(TIMEOUT), [])
 
     def test_classes_do_not_keep_a_large_argument_from_being_shared(self):
         names = self.cell("import dataclasses\n@dataclasses.dataclass\nclass Data:\n    values: list\n"
@@ -362,7 +363,8 @@ class Arguments(GridTest):
         Path("link.txt").symlink_to(outside)
         for name in (Path("../secret.txt"), "link.txt"):
             with self.subTest(name=name):
-                error = self.executor().submit(lambda n: open(n).read(), name).exception(TIMEOUT)
+                self.assertRaisesRegex(idlegrid.RiskError, "allow=", self.executor().submit, len, name)
+                error = self.executor(accept_risks=f"missing:{name}").submit(lambda n: open(n).read(), name).exception(TIMEOUT)
                 self.assertIsInstance(error, FileNotFoundError)
                 self.assertIn("allow=", str(error.__cause__))
                 self.assertEqual(self.executor(allow=self.root).submit(lambda n: open(n).read(), name).result(TIMEOUT), "S")

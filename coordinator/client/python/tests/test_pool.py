@@ -180,7 +180,7 @@ class Cases:
             pool.join()
 
     def test_map_raises_after_all_calls_have_ended(self):
-        self.assertRaises(KeyError, self.pool().map, self.tasks.mark, ["", str(self.root / "marked")], 1)
+        self.assertRaises(KeyError, self.pool(accept_risks="lost:files").map, self.tasks.mark, ["", str(self.root / "marked")], 1)
         self.assertEqual((self.root / "marked").read_text(), "done")
 
     def test_imap_continues_after_an_error(self):
@@ -308,7 +308,7 @@ def pause(): grid.paused = True
         self.pool(1, memory="2GiB", group="lab", maxtasksperchild=5).map(abs, range(9))
         [job] = self.grid.jobs
         self.assertEqual((job.keys["memory"], job.keys["group"], job.calls), ("2GiB", "lab", [9]))
-        self.assertIn("warning: maxtasksperchild=5 has no effect", self.stderr.getvalue())
+        self.assertIn("note: maxtasksperchild=5 has no effect", self.stderr.getvalue())
         self.assertRaisesRegex(TypeError, "gruop", self.pool, gruop="lab")
 
     def test_shared_objects_are_refused(self):

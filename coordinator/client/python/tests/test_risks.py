@@ -67,6 +67,8 @@ class Raising(RiskTest):
     def test_the_end_does_not_replace_another_error(self):
         with self.assertRaises(ZeroDivisionError), self.executor() as grid:
             grid.submit(self.second_run(), 1), 1 / 0
+        with self.assert_risks("kept:*.txt"):
+            grid.shutdown()
 
     def test_joblib_raises_it(self):
         with self.assert_risks("kept:*.txt"), joblib.parallel_config(backend="idlegrid"):
@@ -153,6 +155,10 @@ class CorrectScripts(RiskTest):
                 pool.map(f, [1, 2, 3])
         self.assertEqual((self.outputs(), self.stderr.getvalue()), (["10", "20", "30"], ""))
 
+    def test_each_unit_builds_the_same_binary_file(self):
+        f = self.function("def f(n):\n    with open('index', 'wb') as file: return file.write(bytes(4))")
+        self.assertEqual((list(self.executor().map(f, "ab")), self.grid.jobs[0].calls), ([4, 4], [1, 1]))
+
     def test_stars_are_operators(self):
         self.write("notes.txt", ""), self.write("data/a.csv", "")
         self.write("ops.py", "OPS = {'*': 1, '**': 2}\ndef f(op): return OPS[op] if op in ('*', '**') else 0")
@@ -160,6 +166,13 @@ class CorrectScripts(RiskTest):
         with self.executor(progress=False) as grid:
             self.assertEqual(list(grid.map(f, ["*", "**", ".*"])), [3, 4, 2])
         self.assertEqual(self.stderr.getvalue(), "")
+
+    def test_a_message_about_something_that_the_call_has(self):
+        self.write("data/a.csv", "")
+        f = self.function("import sys, warnings\ndef f(path):\n    warnings.warn('column not found')\n"
+                          "    print(f'key not found in {path}, and data/b.csv does not exist', file=sys.stderr)")
+        self.assertIsNone(self.executor().submit(f, "data/a.csv").result())
+        self.assertIn("column not found", self.stderr.getvalue())
 
     def test_an_unused_attribute_may_differ(self):
         self.write("tools.py", "import os\nPROCESS = os.getpid()\ndef f(): return 1")

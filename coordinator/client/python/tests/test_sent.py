@@ -66,5 +66,5 @@ class Announcements(GridTest):
         self.assertEqual(self.messages(str, "token.json", local=True), [])
 
     def test_a_hint_names_the_readers(self):
-        lines = self.messages(str, Path(".env"))
-        self.assertIn("hint: without group=, all machines of the grid can read the files and variables that you send", lines)
+        with self.assert_risks("missing:.env", "hint: without group=, all machines of the grid can read the files and variables that you send"):
+            self.messages(str, Path(".env"))

@@ -10,7 +10,7 @@ from fake_grid import ProjectTest
 from idlegrid import _progress
 from idlegrid._server import Server
 
-HELLO = '{"event":"hello","protocol":1,"revision":1,"cores":2,"scratch":".","cache":"."}'
+HELLO = '{"event":"hello","protocol":1,"revision":2,"cores":2,"scratch":".","cache":"."}'
 
 
 @unittest.skipUnless(os.name == "posix", "the stand-in for gridctl is a script")

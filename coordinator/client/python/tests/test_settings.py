@@ -111,4 +111,4 @@ class Settings(GridTest):
         self.assertIn("a PC cannot use your locale", self.stderr.getvalue())
         with mock.patch.object(np, "geterr", dict), pd.option_context("display.float_format", lambda x: ""):
             self.executor().submit(abs, 1).result()
-        self.assertRegex(self.stderr.getvalue(), "numpy error handling .* display.float_format in the pandas options")
+        self.assertRegex(self.stderr.getvalue(), "(?s)numpy error handling .* display.float_format in the pandas options")

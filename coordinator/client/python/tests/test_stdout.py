@@ -85,7 +85,7 @@ class StandardOutput(GridTest):
         with mock.patch.object(_stdout, "is_terminal", return_value=True):
             self.executor().submit(os.write, 1, b"\x1b[2J\xff").result(TIMEOUT)
         self.assertEqual(stdout.buffer.getvalue(), b"?[2J\\xff")
-        self.assertIn("warning: calls printed bytes that are not ascii text", self.stderr.getvalue())
+        self.assertIn("note: calls printed bytes that are not ascii text", self.stderr.getvalue())
 
     def test_a_failed_write_fails_the_call(self):
         self.redirect(mock.Mock(spec=["write"], write=mock.Mock(side_effect=BrokenPipeError)))
@@ -96,7 +96,7 @@ class StandardOutput(GridTest):
         stdout = self.redirect(io.StringIO())
         list(self.executor(max_workers=1).map(self.cell(CALLS)["reopen"], ["a", "12345678", "c"]))
         self.assertEqual(stdout.getvalue(), "a12345678c")
-        self.assertEqual(self.stderr.getvalue().count("warning: a call reopened /dev/stdout"), 1)
+        self.assertEqual(self.stderr.getvalue().count("note: a call reopened /dev/stdout"), 1)
 
     def test_malformed_output_fails_the_call(self):
         for data in b"short", PRINTED_RECORD.pack(0, 1 << 60), PRINTED_RECORD.pack(1, 0):

@@ -7,6 +7,7 @@ import datetime
 import io
 import ntpath
 import os
+import re
 import signal
 import threading
 import time
@@ -15,6 +16,7 @@ import zoneinfo
 from pathlib import Path
 from unittest import mock
 
+import idlegrid
 from fake_grid import TIMEOUT, GridTest
 from idlegrid import _executor, _timezone, _windows
 from idlegrid._encode import encode_result
@@ -34,26 +36,26 @@ class Calls(GridTest):
 
     def call(self, source: str, *args: object, **options: object) -> object:
         """Run the function f of a script, and keep only its messages."""
-        script = self.write(f"script{len(self.grid.jobs)}.py", IMPORTS + source)
+        script = self.write(f"script{len(os.listdir())}.py", IMPORTS + source)
         self.stderr.seek(self.stderr.truncate(0))
         with self.executor(**options) as grid:
             return grid.submit(self.cell(IMPORTS + source, str(script))["f"], *args).result()
 
-    def test_paths_that_work_only_on_windows_cause_a_warning(self) -> None:
+    def test_paths_that_work_only_on_windows_are_risks(self) -> None:
         self.write("unsent/b.txt", "")
         for expression, warning in {
             r"glob.glob(r'data\*.csv')": r"the Windows path data\*.csv (in f)",
             r"glob.glob(r'.\unsent\[a-c].txt')": r"the Windows path .\unsent\[a-c].txt",
             r"glob.glob(rf'{x}\*.csv')": r"the Windows path {}\*.csv",
             r"'data\\' + x.name": "the Windows path data\\ ",
-            r"str(x).split('\\')": "the backslash as a separator",
             "[*x.glob('*.CSV')]": "the match of *.CSV with a.csv",
         }.items():
-            with self.subTest(expression):
+            with self.subTest(expression), self.assertRaisesRegex(idlegrid.RiskError, re.escape(warning)):
                 self.call(f"def f(x): return {expression}", Path("data"))
-                self.assertIn(warning, self.stderr.getvalue())
-        self.call("def f(x): return glob.glob(x)", r"data\*.csv")
-        self.assertIn(r"the Windows path data\*.csv (in an argument)", self.stderr.getvalue())
+        with self.assert_risks("missing:data/*.csv", r"the Windows path data\*.csv (in an argument)"):
+            self.call("def f(x): return glob.glob(x)", r"data\*.csv")
+        self.call(r"def f(x): return str(x).split('\\')", Path("data"))
+        self.assertIn("note: calls lack the backslash as a separator", self.stderr.getvalue())
 
     def test_other_strings_and_windows_pcs_cause_none(self) -> None:
         self.call(r"def f(x): return r'data\d+', r'\d*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
@@ -65,9 +67,9 @@ class Calls(GridTest):
     def test_a_string_is_not_looked_up_on_a_server(self) -> None:
         original = os.path.exists  # From Python 3.14, Path.exists calls it too.
         with mock.patch("os.path.exists", side_effect=lambda path: str(path).startswith(str(self.root)) and original(path)) as exists:
-            self.call("def f(x): pass", [r"\\localhost\share\a.csv", "//127.0.0.1/a.js"])
+            with self.assert_risks(r"missing:\\localhost\share\a.csv", "(a string with a network path)"):
+                self.call("def f(x): pass", [r"\\localhost\share\a.csv", "//127.0.0.1/a.js"])
         self.assertNotRegex(str(exists.mock_calls), "localhost|127.0.0.1")
-        self.assertIn(r"  \\localhost\share\a.csv (a string with a network path):", self.stderr.getvalue())
 
     def test_members_of_os_path_are_those_of_the_pc(self) -> None:
         source = "import ntpath as path\nfrom ntpath import basename, join\ndef f(x): return join is os.path.join, path is os.path, basename(x)"

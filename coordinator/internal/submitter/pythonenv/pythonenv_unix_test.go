@@ -118,7 +118,7 @@ func TestDiscovery(t *testing.T) {
 		{withImport("source/draft/__init__.py"), "sys.path.append('source'); import draft", "[public==1.0]", "such as source/draft/table.csv"},
 		{withImport("sub/public.py"), "sys.path.insert(0, 'sub'); import public", "[]", ""},
 		{withImport("sub/public.py"), "sys.path.insert(0, '.'); import sub.public, public", "[public==1.0]", ""},
-		{script, "import loose", "[public==1.0]", "warning: the units will not have the module loose"},
+		{script, "import loose", "[public==1.0]", "risk: the units will not have the module loose"},
 		{script, "import ours_compiled", "no channel has ours-compiled", ""},
 		{script, "def (", "main.py, line 2: invalid syntax", ""},
 		{Sources{Scripts: []string{"sub/main.py"}}, "import public", "[]", ""},

@@ -20,7 +20,7 @@ func (h *handle) answer() (any, error) {
 		return companionsEvent{start, companions}, err
 	case requestUnsent:
 		missing, err := findUnsent(h.Path)
-		return unsentEvent{start, missing}, err
+		return unsentEvent{start, lacksOf(missing)}, err
 	case requestReview:
 		return reviewUnit(start, h.Path)
 	case requestFolders:
@@ -65,6 +65,7 @@ type work struct {
 	// The fields below describe one unit's result, for a review.
 	Subject     string           `json:"subject"`
 	Observation string           `json:"observation"`
+	Stderr      string           `json:"stderr"`
 	Written     []string         `json:"written"`
 	Mentioned   []unsent.Missing `json:"mentioned"`
 }
@@ -99,7 +100,15 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 		return nil, err
 	}
 	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables)}
-	return append([]unsent.Missing{}, unsent.Find(job, withValues(w.Set))...), nil
+	return unsent.Find(job, withValues(w.Set)), nil
+}
+
+func lacksOf(missing []unsent.Missing) []lack {
+	lacks := make([]lack, len(missing))
+	for i, m := range missing {
+		lacks[i] = lack{m, m.Risk().Newf("").Name}
+	}
+	return lacks
 }
 
 // reviewUnit compares the result of one unit with the client's folder.
@@ -111,7 +120,8 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned}
 	review.Add(unit.Subject, unit.Observation, unit.Written)
 	observed, complete := review.Observed(false)
-	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned, complete == 0, review.Rewritten()}, nil
+	reported := lacksOf(unsent.ReportedMissing(unit.Dir, []byte(unit.Stderr)))
+	return reviewEvent{start, observed, review.Unsettled(complete > 0, observed...), review.Mentioned, complete == 0, review.Rewritten(), reported}, nil
 }
 
 // withValues gives the client's variables the values that they had when it started this process.

@@ -2,10 +2,11 @@ package serve
 
 import (
 	"idlegrid/coordinator/internal/submitter/risk"
+	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
 
-// judge sorts a client's evidence about results. It returns the notes, and the error about the risks that are not accepted.
+// judge sorts a client's evidence about results. It returns the names of the notes, and the error about the risks that are not accepted.
 func judge(start header, path string) (judgeEvent, error) {
 	var r struct {
 		Evidence    []notice.Notice `json:"evidence"`
@@ -18,10 +19,10 @@ func judge(start header, path string) (judgeEvent, error) {
 	}
 	for i := range r.Evidence {
 		if err := r.Evidence[i].Sort(); err != nil {
-			return e, err
+			return e, jobs.Errorf(jobs.Invalid, "cannot judge the evidence: %w", err)
 		}
 		if r.Evidence[i].Kind == notice.Note {
-			e.Notes = append(e.Notes, partsOf(r.Evidence[i]))
+			e.Notes = append(e.Notes, r.Evidence[i].Name)
 		}
 	}
 	accepted := risk.Accepted{Names: r.AcceptRisks, Option: "accept_risks"}

@@ -248,7 +248,13 @@ type companionsEvent struct {
 
 type unsentEvent struct {
 	header
-	Missing []unsent.Missing `json:"missing"`
+	Missing []lack `json:"missing"`
+}
+
+// lack is a missing thing with its name for the request judge.
+type lack struct {
+	unsent.Missing
+	Topic string `json:"topic"`
 }
 
 type reviewEvent struct {
@@ -258,12 +264,13 @@ type reviewEvent struct {
 	Mentioned []unsent.Missing `json:"mentioned,omitempty"`
 	Partial   bool             `json:"partial,omitempty"`
 	Rewritten []string         `json:"rewritten,omitempty"`
+	Reported  []lack           `json:"reported,omitempty"`
 }
 
 type judgeEvent struct {
 	header
-	Notes []noticeParts `json:"notes,omitempty"`
-	Error *errorEvent   `json:"error,omitempty"`
+	Notes []string    `json:"notes,omitempty"`
+	Error *errorEvent `json:"error,omitempty"`
 }
 
 type describeEvent struct {

@@ -66,32 +66,37 @@ class FromWindows(ProjectTest):
                 self.assertEqual(future.result(), self.function(expression, FILE=self.file)(argument))
         self.assertNotIn("warning", self.stderr.getvalue())
 
-    def test_differences_cause_warnings(self) -> None:
+    def test_differences_are_risks_or_notes(self) -> None:
         self.addCleanup(locale.setlocale, locale.LC_NUMERIC, "C")
         locale.setlocale(locale.LC_NUMERIC, "German")
         self.write("Other/a.txt", "")
+        patterns = r"glob.glob(r'data\*.csv'), glob.glob('data/*.CSV'), glob.glob(join('OTHER', '*'))"
         with idlegrid.Executor(inputs=[r"data\*.csv", "Other"]) as grid:
+            errors = [grid.submit(self.function(expression), None).exception() for expression in (patterns, "x")]
+            self.assertRaisesRegex(idlegrid.RiskError, "a string that is not a path", grid.submit, len, str(self.file))
+        with idlegrid.Executor(inputs=[r"data\*.csv", "Other"], accept_risks=["missing:*", "value:locale"]) as grid:
             futures = [grid.submit(self.function(expression), argument) for expression, argument in [
-                (r"glob.glob(r'data\*.csv'), glob.glob('data/*.CSV'), glob.glob(join('OTHER', '*'))", None),
+                (patterns, None),
                 ("Path(x).read_text()", r"data\Köln 東.csv"),
                 ("os.path.exists(x)", str(self.file)),
                 ("Path(x).write_text('')", "why?.txt"),
             ]]
         self.assertEqual([future.result() for future in futures], [([], [], []), "Größe €\n", False, 0])
         for text in (r"the Windows path data\*.csv", "the match of data/*.CSV", "OTHER", r"the Windows path data\Köln 東.csv",
-                     f"{self.file} (a string", "can store only as why_.txt", "a PC cannot use your locale"):
+                     "can store only as why_.txt", "a PC cannot use your locale"):
             with self.subTest(text):
-                self.assertIn(text, self.stderr.getvalue())
+                self.assertIn(text, f"{errors[0]}{errors[1]}{self.stderr.getvalue()}")
 
     def test_hidden_files_and_those_in_the_environment_stay_here(self) -> None:
         for name in ("data/AppData/login.txt", "salaries.txt"):
             self.write(name, "")
         subprocess.run(["attrib", "+h", r"data\AppData", "/d"], check=True)
         self.enterContext(mock.patch.dict(os.environ, TABLE="salaries.txt"))
-        with idlegrid.Executor(inputs=["data", "data/**/*.*"]) as grid:
+        with idlegrid.Executor(inputs=["data", "data/**/*.*"], accept_risks="missing:data/AppData") as grid:
             names = grid.submit(self.function("[p.name for p in Path().rglob('*.*')]"), [Path("data"), os.environ]).result()
         self.assertEqual(names, [self.file.name])
-        self.assertIn("data/AppData (hidden)", self.stderr.getvalue())
+        with idlegrid.Executor() as grid:
+            self.assertRaisesRegex(idlegrid.RiskError, r"data/AppData \(hidden\)", grid.submit, str, Path("data"))
 
     def test_joblib_returns_files_and_trusted_paths(self) -> None:
         save, paths = self.function("x.write_text('€') and x"), [Path("data", f"{n}.txt") for n in range(3)]
