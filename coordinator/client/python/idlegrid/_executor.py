@@ -212,7 +212,9 @@ class Executor(concurrent.futures.Executor):
         self, named: NamedMap, fn: object, items: Iterable[object], calls: list[Call], ignore_changes: bool, deadline: float | None,
     ) -> None:
         function = calls[0].function
-        self._preparer.unsent.check(function)
+        if errors := self._preparer.unsent.check([function]):
+            self._preparer.unsent.forget(function)
+            raise errors[function]
         if not named.folder.exists():  # A map that cannot start leaves nothing to forget.
             self._admit(function)
         self._open_named(named, fn, items, calls, ignore_changes)

@@ -16,7 +16,7 @@ class Risks:
         self._server, self._progress, self.accepted = server, progress, accepted
         self._verdict = functools.lru_cache(self._ask)  # The calls of a loop repeat their evidence.
 
-    def judge(self, evidence: Iterable[Notice], consequence: str) -> RiskError | None:
+    def judge(self, evidence: Iterable[Notice], consequence: str = "the calls were not sent") -> RiskError | None:
         """Show the notes among some evidence. Return the error about its risks, unless they are accepted."""
         distinct = tuple(dict.fromkeys(evidence))
         error = distinct and self._verdict(distinct, consequence)
@@ -27,7 +27,7 @@ class Risks:
         for notice in notices:
             if not notice.name:
                 self._progress.note(notice)
-        if error := self.judge((notice for notice in notices if notice.name), "the calls were not sent"):
+        if error := self.judge(notice for notice in notices if notice.name):
             raise error
 
     def _ask(self, evidence: tuple[Notice, ...], consequence: str) -> Event | None:

@@ -17,7 +17,7 @@ from concurrent.futures import Future, InvalidStateError
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._calls import Call, Function
+from ._calls import Call
 from ._chunks import MAX_JOB_UNITS, Backlog, Unit
 from ._environment import Environment
 from ._errors import CallFailedError, GridError, RiskError
@@ -335,12 +335,9 @@ class Scheduler:
 
     def _refuse_risky_calls(self, job: Job) -> bool:
         """Fail the calls whose code needs something that is not sent, and report whether there are any."""
-        errors: dict[Function, RiskError] = {}
-        for function in {call.function for call in job.calls()}:
-            try:
-                self._unsent.check(function)
-            except RiskError as error:
-                errors[function] = error
+        errors = self._unsent.check({call.function for call in job.calls()})
+        for function in errors:
+            self._unsent.forget(function)
         for call in (*job.calls(), *(call for backlog in job.backlogs() for call in backlog.waiting)) if errors else ():
             if call.function in errors:
                 call.fail(errors[call.function].replacing(None))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
-from ._errors import GridError
+from ._errors import GridError, RiskError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
 from ._notice import Notice, evidence, warning
 from ._risks import Risks
@@ -75,17 +75,12 @@ class Unsent:
                 for work in self._work.values():
                     work.is_checked &= not any(words & script.words for script in work.scripts)
 
-    def check(self, function: Function) -> None:
-        """Raise RiskError if a function's code needs something that is not sent."""
-        work = self._work_of[function]
+    def check(self, functions: Iterable[Function]) -> dict[Function, RiskError]:
+        """Return the error of each function whose code needs something that is not sent."""
+        work_of = {function: self._work_of[function] for function in functions}
         with self._searching:
-            if not work.is_checked:
-                self._search(work)
-        try:
-            self._risks.notify(*work.lacks)
-        except GridError:
-            self.forget(function)
-            raise
+            errors = {work: self._risks.judge(work.lacks if work.is_checked else self._search(work)) for work in set(work_of.values())}
+        return {function: error for function, work in work_of.items() if (error := errors[work])}
 
     def forget(self, function: Function) -> None:
         """Judge later calls of a function without its earlier ones, because the user may have repaired those."""
@@ -164,7 +159,7 @@ class Unsent:
                      *_general_hints(fresh, self._is_public, self._work_of[function].offered)]
             self._risks.notify(warning("\n".join(lines), "\n".join(hints)))
 
-    def _search(self, work: _Work) -> None:
+    def _search(self, work: _Work) -> list[Notice]:
         with self._lock:
             size, scripts, shared, per_call = work.size(), sorted(work.scripts), list(work.shared), list(work.per_call)
         found = self._server.ask_about("unsent", {
@@ -177,6 +172,7 @@ class Unsent:
         work.lacks, work.mentioned = evidence_of(lacks, self._is_public, work.offered), [m for m in found if "may_be_output" in m]
         with self._lock:
             work.is_checked = work.size() == size
+        return work.lacks
 
 
 def file_names(attachments: Iterable[Attachment]) -> Iterable[str]:

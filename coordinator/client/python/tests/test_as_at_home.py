@@ -91,8 +91,8 @@ class Files(HomeTest):
         with self.executor() as grid:
             self.assertEqual(frames.from_map(pandas.read_csv, [Path("a.csv")])["key"].sum().compute(scheduler=grid), 1)
             self.assertNotIn("warning", self.stderr.getvalue())
-            dask.bag.read_text("a.csv").compute(scheduler=grid)  # The fake grid's units can open absolute paths.
-        self.assert_shown("dask.dataframe.from_map(pd.read_csv, paths)")
+            with self.assertRaisesRegex(idlegrid.RiskError, r"dask.dataframe.from_map\(pd.read_csv, paths\)"):
+                dask.bag.read_text("a.csv").compute(scheduler=grid)
 
     def test_a_large_database_comes_with_its_log(self):
         database = self.enterContext(contextlib.closing(sqlite3.connect("a.db", isolation_level=None)))

@@ -180,7 +180,8 @@ class Cases:
             pool.join()
 
     def test_map_raises_after_all_calls_have_ended(self):
-        self.assertRaises(KeyError, self.pool(accept_risks="lost:files").map, self.tasks.mark, ["", str(self.root / "marked")], 1)
+        options = {"accept_risks": "lost:files"} if isinstance(self, GridTest) else {}  # The fake grid's units can write anywhere.
+        self.assertRaises(KeyError, self.pool(**options).map, self.tasks.mark, ["", str(self.root / "marked")], 1)
         self.assertEqual((self.root / "marked").read_text(), "done")
 
     def test_imap_continues_after_an_error(self):

@@ -37,7 +37,7 @@ func (s *session) ask(r request, answer string) event {
 
 func TestCompanionsRequest(t *testing.T) {
 	withLocalSession(t, func(s *session, _ *sleepers) {
-		requests := []string{"companions", "unsent", "collect", "describe", "review", "folders", "offer", "flush"}
+		requests := []string{"companions", "unsent", "collect", "describe", "review", "folders", "offer", "flush", "judge"}
 		if !slices.Equal(s.hello.Requests, requests) || !strings.HasPrefix(s.hello.Scratch, s.hello.Cache) {
 			s.t.Errorf("%+v", s.hello)
 		}
