@@ -3,6 +3,7 @@
 import contextlib
 import importlib.util
 import io
+import linecache
 import os
 import shutil
 import re
@@ -35,6 +36,7 @@ class Observed(ProjectTest):
         for name in files:
             self.write(name, "1")
         importlib.invalidate_caches()
+        linecache.clearcache()  # A test may have run another script of this name.
         source = "import os\nfrom pathlib import Path\n" + source
         f = self.cell(source, str(self.write("script.py", source)))["f"]
         self.risks = []
