@@ -136,7 +136,7 @@ with idlegrid.Executor(accept_risks="missing:r?te") as grid: print(*grid.map(rea
 		{"yaml", submit, []string{"list", "y"}, "rate (5 bytes)"},
 		{"yaml", submit, []string{""}, "outputs of earlier runs: out\n"},
 		{"yaml", "gridctl forget-answers; rm out; " + submit + "; gridctl describe rate", []string{"y"}, "not needed, because the units have the whole folder"},
-		{"yaml", strings.Replace(submit, "--wait", "--wait --send-folder=false --accept-risk missing:r?te", 1), nil, "default\n"},
+		{"yaml", strings.Replace(submit, "--wait", "--wait --send-folder=false --accept-risk 'missing:r?te'", 1), nil, "default\n"},
 		{"python", script, []string{"n"}, "default\n"},
 		{"python", script, nil, "default\n"},
 		{"python", "gridctl forget-answers --all; " + script, []string{"y"}, "1 more file here (5 bytes) is not sent: rate\n"},
