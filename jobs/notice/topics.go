@@ -7,7 +7,7 @@ import (
 
 // Topic is a kind of evidence that a job's results differ from those of a direct run.
 type Topic struct {
-	name string
+	Name string
 	kind Kind
 }
 
@@ -52,12 +52,12 @@ func sorted(kind Kind, name string) Topic {
 }
 
 // About returns the topic for one subject, such as a path.
-func (t Topic) About(subject string) Topic { return Topic{t.name + ":" + subject, t.kind} }
+func (t Topic) About(subject string) Topic { return Topic{t.Name + ":" + subject, t.kind} }
 
 // Newf returns a notice on the topic.
 func (t Topic) Newf(format string, args ...any) Notice {
 	n := newf(t.kind, format, args...)
-	n.Name = t.name
+	n.Name = t.Name
 	return n
 }
 

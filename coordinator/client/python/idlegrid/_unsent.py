@@ -187,7 +187,6 @@ def _lack_of(missing: dict[str, str]) -> Lack:
         "outside": Lack(name, reason, "pass files outside the current folder as pathlib.Path arguments, with allow="),
         "attribute": Lack(name, reason, "files keep only their contents and executable bit; pass other attributes as arguments"),
         "spelling": Lack(name, reason, USE_SLASHES),
-        "locale": Lack(name, reason, "a PC without that locale uses C"),
         "folder": Lack(name, reason, "create the folder in the function, with os.makedirs(..., exist_ok=True)"),
         "private": Lack(name, reason, "a PC can report any name, so put a hidden file or a credential into inputs= only if calls do read it"),
     }.get(missing["kind"], Lack(name, reason, "inputs", "" if "covers_password" in missing else name))._replace(topic=missing.get("topic", ""))

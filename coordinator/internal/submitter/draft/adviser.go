@@ -97,7 +97,7 @@ func (a *Adviser) RisksOf(phrase string, missing []unsent.Missing, accepted risk
 func unaccepted(missing []unsent.Missing, accepted risk.Accepted) (open []unsent.Missing) {
 	isListed := map[string]bool{}
 	for _, m := range missing {
-		if name := m.Risk().Newf("").Name; !isListed[name] && !accepted.Covers(name) {
+		if name := m.Risk().Name; !isListed[name] && !accepted.Covers(name) {
 			open, isListed[name] = append(open, m), true
 		}
 	}

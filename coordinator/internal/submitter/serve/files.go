@@ -106,7 +106,7 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 func lacksOf(missing []unsent.Missing) []lack {
 	lacks := make([]lack, len(missing))
 	for i, m := range missing {
-		lacks[i] = lack{m, m.Risk().Newf("").Name}
+		lacks[i] = lack{m, m.Risk().Name}
 	}
 	return lacks
 }

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/notice"
 )
 
 // Job describes what the units get. Paths are slash-separated, and relative to Dir.
@@ -77,6 +79,17 @@ func (m Missing) String() string {
 		return "$" + m.Name
 	}
 	return m.Name
+}
+
+// Risk returns the topic under which a user can accept that units lack the thing.
+func (m Missing) Risk() notice.Topic {
+	switch m.Kind { //nolint:exhaustive // All other kinds are paths.
+	case Variable:
+		return notice.UnsetVariable.About(m.Name)
+	case Attribute:
+		return notice.FileAttribute.About(m.Name[strings.LastIndex(m.Name, " ")+1:])
+	}
+	return notice.MissingFile.About(m.Name)
 }
 
 // Covers reports whether sending this folder or glob also sends another, different thing.

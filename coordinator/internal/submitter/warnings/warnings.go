@@ -103,7 +103,7 @@ func (j Job) subject(n results.Notice) string {
 func (j Job) omission(n results.Notice) Warning {
 	const topic, hint = "omitted", "write regular files by relative paths, or select the results with outputs in a job.yaml"
 	if j.Caller == Python {
-		return warningf(notice.LostFiles, topic, "files of the calls are missing: %s", n.Message)
+		return warningf(notice.LostFiles, topic, "files of the calls are missing: %s", n.Message).withHint("write regular files below the current folder")
 	} else if n.Units == 1 {
 		return warningf(notice.LostFiles, topic, "files are missing from the result of %s: %s", j.subject(n), n.Message).withHint(hint)
 	}
