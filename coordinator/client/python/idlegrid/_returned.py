@@ -85,7 +85,7 @@ class Returned:
         # gridctl skips a database that was only opened.
         delivered = sorted(name for name in names - refused.keys() if _is_equal(changes.files / name, project / name))
         for name in delivered:
-            if self._is_contested(project / name, submitted) and _has_text(project / name):
+            if self._is_contested(project / name, submitted) and (project / name).stat().st_size:
                 found.append(evidence(f"repeated:{name}", f"calls in several units wrote the same contents to {quote(name)}, and one copy counts",
                                       "if they append to it, return the data instead; otherwise, write it outside the calls"))
             self._delivered_at[_key_of(project / name)] = time.monotonic()
@@ -170,12 +170,6 @@ def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
         program_folders.discard(root)
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
             or real.parent in program_folders or real in [Path(os.path.abspath(entry)) for entry in sys.path])
-
-
-def _has_text(path: Path) -> bool:
-    """Programs do not append to binary files, such as an index that each unit builds."""
-    with path.open("rb") as file:
-        return bool(head := file.read(8000)) and b"\0" not in head
 
 
 def _is_equal(source: Path, target: Path) -> bool:

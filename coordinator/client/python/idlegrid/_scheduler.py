@@ -3,7 +3,6 @@
 import contextlib
 import copy
 import functools
-import itertools
 import queue
 import re
 import secrets
@@ -174,8 +173,6 @@ class Scheduler:
         try:
             while self._step():
                 pass
-            if risk := self._risks.judge(self._unsent.settle(), "the calls have ended with an error"):
-                self._failures[Failures(were_read=True, risk=risk)] = None
         except BaseException as error:
             with self._lock:
                 self._closed, self._crash = True, error
@@ -457,8 +454,6 @@ class Scheduler:
             self._progress.output(RUNNER_REMARK.sub("", AGENT_REMARK.sub("", stderr) if warnings else stderr))
             self._risks.notify(*(notice for notice in warnings if not notice.name))
             found += [notice for notice in warnings if notice.name] + [evidence(*remark) for remark in RUNNER_REMARK.findall(stderr)]
-            if self._is_last(unit, len(outcomes)):
-                found += self._unsent.settle(unit.calls[0].function) * is_needed
             risk = self._apply(changes, unit.calls, job.named, found) if is_needed else None
             finished = list(zip(unit.calls, outcomes, results.printed))
             if risk:
@@ -475,12 +470,6 @@ class Scheduler:
                 call.deliver(data, self._trusted, None if job.named else self._returned.keep_result, risk)
             self._progress.results_delivered()
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
-
-    def _is_last(self, unit: Unit, finished: int) -> bool:
-        """Report whether a unit has the last results of its function, if so many of its calls have finished."""
-        others = (other.calls for job in self._jobs for other in job.units.values() if other.backlog is unit.backlog and other is not unit)
-        return all(call.future.done() and not call.future.cancelled()
-                   for calls in itertools.chain([unit.calls[finished:], unit.backlog.waiting], others) for call in calls)
 
     def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None, found: list[Notice]) -> RiskError | None:
         """Deliver a unit's files, unless the evidence so far has a risk. Return the error about the unit's risks."""

@@ -22,6 +22,8 @@ from ._server import Server
 from ._spelling import find_windows_paths
 from ._trials import Trials
 
+MAX_ADVISED = 20  # the values in a repair
+
 
 @dataclass(eq=False)
 class _Work:
@@ -38,7 +40,6 @@ class _Work:
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     # Only the scheduler's thread uses the fields below.
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
-    unsettled: set[str] = field(default_factory=set)  # those that a unit may have read
     rewritten: set[str] = field(default_factory=set)  # files that a unit has looked for in vain, and then returned
 
     def size(self) -> int:
@@ -107,8 +108,10 @@ class Unsent:
             return True
 
     def review(self, calls: list[Call], observation: str, written: Path, stderr: str, outcomes: list[bytes]) -> list[Notice]:
-        """Warn about the files that a trial run looked for. Return the evidence of those that a unit's standard error reports as missing.
+        """Warn about the files that a trial run looked for. Return the evidence of the files that a unit lacked.
 
+        Those are the ones that its standard error reports, and the mentioned ones that no unit has returned so far. Results are
+        delivered as they arrive, so they cannot wait for later units.
         written is the folder with the unit's returned files, which are not delivered yet. A unit that has failed has no outcomes.
         """
         function, work = calls[0].function, self._work_of[calls[0].function]
@@ -121,11 +124,10 @@ class Unsent:
             answer = self._server.ask_about("review", unit | {"stderr": stderr})
         except (OSError, GridError) as error:
             return [evidence("unknown", f"cannot check which files the calls lacked: {error}")]
-        if any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
-            work.unsettled.update(missing["name"] for missing in answer.get("unsettled", ()))
-            if observation:
-                with self._lock:
-                    work.trials.add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
+        has_results = any(data.startswith(b"R") for data in outcomes)  # A call that raised may not have reached its files.
+        if observation and has_results:
+            with self._lock:
+                work.trials.add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
         work.rewritten.update(answer.get("rewritten", ()))
         work.outputs.update({missing["name"] for missing in mentioned} - {missing["name"] for missing in answer.get("mentioned", ())})
         self._warn_of_observed(function, answer.get("observed", ()))
@@ -134,19 +136,13 @@ class Unsent:
             had = {path for name in (*names, *function.folder_names, *sent) for path in (Path(name), *Path(name).parents)}
             had.update(map(Path, function.references.sources))  # A warning or traceback starts with the path of the script.
             reported = [missing for missing in reported if Path(missing["name"]) not in had]
-        return evidence_of(map(_lack_of, reported), self._is_public, work.offered)
+        unsettled = {missing["name"] for missing in answer.get("unsettled", ()) if has_results}
+        lacked = [*reported, *(missing for missing in mentioned if missing["name"] in unsettled)]
+        return evidence_of(map(_lack_of, lacked), self._is_public, work.offered)
 
     def rewritten(self, function: Function) -> list[str]:
         """Return some files that a function's calls have looked for in vain and then returned."""
         return sorted(self._work_of[function].rewritten)[:20]
-
-    def settle(self, function: Function | None = None) -> list[Notice]:
-        """Return the evidence of the mentioned files that no call has returned, once a function, or every one, has no further results."""
-        found = []
-        for work in [self._work_of[function]] if function else list(self._work.values()):
-            names, work.unsettled = work.unsettled - work.outputs, set()
-            found += evidence_of((_lack_of(m) for m in work.mentioned if m["name"] in names), self._is_public, work.offered)
-        return found
 
     def _warn_of_observed(self, function: Function, observed: Iterable[dict[str, str]]) -> None:
         """Each call may look for a file of its own, so a function gets one warning for each extension."""
@@ -164,7 +160,8 @@ class Unsent:
             size, scripts, shared, per_call = work.size(), sorted(work.scripts), list(work.shared), list(work.per_call)
         found = self._server.ask_about("unsent", {
             "dir": str(work.folder), "shared": shared, "per_unit": per_call, "variables": [*self._variables, "TZ"],
-            "scripts": [{"name": script.name, "text": script.text} for script in scripts], "set": list(os.environ),
+            "scripts": [{"name": script.name, "text": script.text} for script in scripts],
+            "set": [name for name, value in os.environ.items() if value],
         })["missing"]
         lacks = [_lack_of(missing) for missing in found if "may_be_output" not in missing]
         if self._leaves_windows:
@@ -206,7 +203,8 @@ def _advice(*lacks: Lack) -> str:
     """Return the repair for some lacks with the same option."""
     option = lacks[0].option
     values = dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in lacks if lack.value and not _is_too_broad(lack))
-    return f"use {option}=[{', '.join(values)}]" if values else "name the files in inputs=" if option == "inputs" else option
+    listed = [*values][:MAX_ADVISED] + ["..."] * (len(values) > MAX_ADVISED)
+    return f"use {option}=[{', '.join(listed)}]" if values else "name the files in inputs=" if option == "inputs" else option
 
 
 def _general_hints(lacks: list[Lack], is_public: bool, offered: Collection[str]) -> Iterator[str]:

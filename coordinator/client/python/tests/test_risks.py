@@ -91,6 +91,18 @@ class Raising(RiskTest):
             list(self.executor().map(f, files))
         self.assertEqual(list(self.executor(inputs="data/*.csv").map(f, files)), [2, 2])
 
+    def test_every_unit_that_lacks_a_mentioned_file_raises(self):
+        self.write("a.ini", "1")
+        f = self.function("import os\ndef f(_): return os.path.exists('a.ini')")
+        with self.assert_risks("missing:a.ini"):
+            next(self.executor().map(f, "ab"))
+        self.assertEqual(self.grid.jobs[0].calls, [1, 1])
+
+    def test_units_append_equal_bytes(self):
+        f = self.function("def f(n):\n    with open('all.bin', 'ab') as file: return file.write(bytes(4))")
+        with self.assert_risks("repeated:all.bin"):
+            list(self.executor().map(f, "ab"))
+
     @unittest.skipUnless(os.name == "posix", "needs cat")
     def test_standard_error_names_a_file_that_exists_here(self):
         self.write("a.ini", "1")
@@ -128,7 +140,7 @@ class NamedMaps(RiskTest):
         for _ in range(2):
             with self.assert_risks("missing:a.ini", "forget('night')"):
                 self.run_map(f)
-            self.assertEqual((self.grid.states(), self.outputs()), (["running"], ["10"]))
+            self.assertEqual((self.grid.states(), self.outputs()), (["running"], []))
         self.assertEqual(self.run_map(f, accept_risks="missing:a.ini"), [1, 2])
         self.assertEqual((self.grid.states(), self.outputs()), (["sealed"], ["10", "20"]))
 
@@ -149,15 +161,11 @@ class NamedMaps(RiskTest):
 class CorrectScripts(RiskTest):
     def test_a_second_run_with_equal_files(self):
         Path("out").mkdir()
-        f = self.function(SAVE.replace("return n", "if n == 2: open('last.txt', 'w').close()"))
+        f = self.function(SAVE.replace("return n", "open('last.txt', 'w').close()"))
         for _ in range(2):
             with idlegrid.Pool(progress=False) as pool:
                 pool.map(f, [1, 2, 3])
         self.assertEqual((self.outputs(), self.stderr.getvalue()), (["10", "20", "30"], ""))
-
-    def test_each_unit_builds_the_same_binary_file(self):
-        f = self.function("def f(n):\n    with open('index', 'wb') as file: return file.write(bytes(4))")
-        self.assertEqual((list(self.executor().map(f, "ab")), self.grid.jobs[0].calls), ([4, 4], [1, 1]))
 
     def test_stars_are_operators(self):
         self.write("notes.txt", ""), self.write("data/a.csv", "")

@@ -12,7 +12,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -23,8 +22,7 @@ type Combiner func(context.Context, *results.Folder) (*Combined, error)
 type Combined struct {
 	*results.Result
 	Dir   string
-	Files []string        // the paths of its files on disk
-	Notes []notice.Notice // about a failure
+	Files []string // the paths of its files on disk
 }
 
 // CombineLocal returns the combine step of a job whose files are on this machine, or nil if it has none.

@@ -165,6 +165,7 @@ type delivery struct {
 	hooks       Hooks
 	reviewer    *reviewer       // optional
 	superseded  []notice.Notice // the risk of printed output
+	combineErr  error           // see combine
 }
 
 // Run delivers a job's results, and does everything but seal it. Results that are not complete are no error; see Report. A
@@ -216,9 +217,10 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 		return err
 	}
 	defer d.warnOfRenames(folder) // The combine step may add some, and they matter after a failed step too.
-	for _, step := range []func(context.Context, *results.Folder) error{d.reviewFolder, d.verify, d.replace, d.combineAndExport, d.sync} {
-		if err := step(ctx, folder); d.Stage == Withholding && d.options.Temporary { // The units' messages may explain the risk.
-			return errors.Join(err, d.replay(folder, io.Discard))
+	steps := []func(context.Context, *results.Folder) error{d.reviewFolder, d.verify, d.combine, d.previewTable, d.replace, d.export, d.sync}
+	for _, step := range steps {
+		if err := step(ctx, folder); d.Stage == Withholding {
+			return errors.Join(err, d.leaveWithheld(folder))
 		} else if err != nil {
 			return err
 		}
@@ -340,7 +342,9 @@ func (d *delivery) replace(_ context.Context, folder *results.Folder) error {
 	if err := folder.ReplaceParent(); err != nil {
 		return err
 	}
-	d.Dir, d.Staged, d.Replaced = d.options.Dir, false, true
+	if d.Dir, d.Staged, d.Replaced = d.options.Dir, false, true; d.Combined != nil { // It has moved too.
+		d.Combined, d.combineErr = describeCombined(folder, d.Combined.Result)
+	}
 	return nil
 }
 
@@ -348,28 +352,23 @@ func (d *delivery) willCombine() bool {
 	return d.hooks.Combine != nil && !d.options.NoFolder && (d.Complete() || d.options.Partial)
 }
 
-// combineAndExport runs the combine step first, because only its result shows whether the job has further risks. If that step fails, the
-// units' results are still exported, unless they have a risk.
-func (d *delivery) combineAndExport(ctx context.Context, folder *results.Folder) error {
+// combine comes before anything is replaced or exported, because only its result shows whether the job has further risks. Its own
+// failure does not keep the units' results from their user, so export returns that.
+func (d *delivery) combine(ctx context.Context, folder *results.Folder) error {
 	if !d.willCombine() {
-		return d.exportFolder(ctx, folder)
+		return nil
 	}
 	d.Stage = Combining
-	var failure error
-	d.Combined, failure = d.hooks.Combine(ctx, folder)
-	err := cmp.Or(ctx.Err(), d.reviewCombined(ctx))
-	switch {
-	case err != nil && failure != nil:
-		d.Stage = Combining
-		return failure
-	case d.Stage == Withholding:
-		return errors.Join(err, folder.DropCombined())
-	case err != nil:
-		return err
+	if d.Combined, d.combineErr = d.hooks.Combine(ctx, folder); ctx.Err() != nil {
+		return cmp.Or(d.combineErr, context.Cause(ctx))
 	}
+	return d.reviewCombined(ctx)
+}
+
+func (d *delivery) export(ctx context.Context, folder *results.Folder) error {
 	if err := d.exportFolder(ctx, folder); err != nil {
-		return errors.Join(err, failure)
+		return errors.Join(err, d.combineErr)
 	}
 	d.Stage = Combining
-	return failure
+	return d.combineErr
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -19,12 +17,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-const (
-	combineSubject = "the combine step"
-	combineUnit    = math.MaxUint64 // stands for that step among the units
-	// maxReportingUnits bounds the units whose reports of missing files are kept.
-	maxReportingUnits = 1000
-)
+const combineSubject = "the combine step"
 
 // reviewer passes results to the job's review, and reports each file that the units lack once.
 type reviewer struct {
@@ -33,13 +26,13 @@ type reviewer struct {
 	mu       sync.Mutex // guards the fields below
 	review   *unsent.Review
 	lacking  unsent.Lacking
-	reported map[uint64][]unsent.Missing // by unit; see unsent.ReportedMissing
-	readErr  error                       // of a unit's standard error
+	reported map[complaint]unsent.Missing // the first of each kind; see addStderr
+	readErr  error                        // of a unit's standard error
 }
 
 // newReviewer returns nil if the job was not read from a folder of this user.
 func newReviewer(label results.Job, h Hooks, acceptRisks []string) *reviewer {
-	r, saved := &reviewer{notify: h.Adviser.WarnOfObserved, review: h.Review, reported: map[uint64][]unsent.Missing{}}, new(unsent.Review)
+	r, saved := &reviewer{notify: h.Adviser.WarnOfObserved, review: h.Review, reported: map[complaint]unsent.Missing{}}, new(unsent.Review)
 	switch isSaved := h.Written.LoadReview(label.ID, saved); {
 	case h.Adviser == nil || !isSaved && r.review == nil:
 		return nil
@@ -60,7 +53,7 @@ func (d *delivery) reviewed(sink collect.Sink) collect.Sink {
 	return collect.Tee{Sink: sink, Storing: func(unit uint64, r *results.Result) {
 		d.reviewer.add(fmt.Sprint("unit ", unit), r)
 		stderr, err := r.Data().Stderr.Bytes()
-		d.reviewer.addStderr(unit, stderr, err)
+		d.reviewer.addStderr(fmt.Sprint("unit ", unit), r.Status, stderr, err)
 		// The folder does not keep observations, and a later download skips the units that it has. Few units are observed.
 		if r.Observation != "" && !d.description.Label.Local {
 			d.saveReview()
@@ -96,15 +89,26 @@ func (r *reviewer) add(subject string, result *results.Result) {
 	r.report(r.review.Add(subject, result.Observation, files))
 }
 
-// addStderr records the missing files that a unit's standard error names, in place of those of an earlier result. err is from reading it.
-func (r *reviewer) addStderr(unit uint64, stderr []byte, err error) {
-	found := unsent.ReportedMissing(r.review.Dir, stderr)
+// complaint is a kind of message about a missing file.
+type complaint struct {
+	name     string
+	isSystem bool // It has the system's own words, so it cannot be about the file's contents, as in "pattern not found in a.txt".
+}
+
+// addStderr records the missing files that the standard error of an accepted run names. err is from reading it.
+func (r *reviewer) addStderr(subject string, status ledger.Status, stderr []byte, err error) {
+	var found []unsent.Missing
+	if status == ledger.Accepted {
+		found = unsent.ReportedMissing(r.review.Dir, stderr)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	found = slices.DeleteFunc(found, r.review.HadFolder)
 	r.readErr = cmp.Or(r.readErr, err)
-	if delete(r.reported, unit); len(found) > 0 && len(r.reported) < maxReportingUnits {
-		r.reported[unit] = found
+	for _, m := range slices.DeleteFunc(found, r.review.HadFolder) {
+		if key := (complaint{m.Name, strings.Contains(m.Reason, "No such file")}); r.reported[key].Name == "" {
+			m.Reason = fmt.Sprintf("%s printed %.200q", subject, m.Reason)
+			r.reported[key] = m
+		}
 	}
 }
 
@@ -118,28 +122,22 @@ func (r *reviewer) addSaved(sink *collect.Folder) error {
 	r.review.Add("", "", names)
 	for row := range folder.Rows().All() {
 		stderr, err := folder.Stderr(row.Unit)
-		r.addStderr(row.Unit, stderr, err)
+		r.addStderr(fmt.Sprint("unit ", row.Unit), row.Status, stderr, err)
 	}
 	return err
 }
 
-// reportedMissing returns the files that accepted units have reported as missing. A message may name an input for another reason, as in
-// "pattern not found in a.txt". So a file that the job sends counts only if it is another unit's, and the message is the system's.
-func (r *reviewer) reportedMissing(rows *results.Rows, inputs func() map[string]manifest.Role) (missing []unsent.Missing) {
-	for _, unit := range slices.Sorted(maps.Keys(r.reported)) {
-		subject := fmt.Sprint("unit ", unit)
-		if unit == combineUnit {
-			subject = combineSubject
-		} else if rows.At(unit).Status != ledger.Accepted {
-			continue
-		}
-		for _, m := range r.reported[unit] {
-			if role, isSent := inputs()[m.Name]; !isSent || role == manifest.RolePerUnit && strings.Contains(m.Reason, "No such file") {
-				m.Reason = fmt.Sprintf("%s printed %.200q", subject, m.Reason)
-				missing = append(missing, m)
-			}
+// reportedMissing returns the files that accepted runs have reported as missing, by name. A file that the job sends counts only if some
+// units lack it, and the message is the system's.
+func (r *reviewer) reportedMissing(inputs func() map[string]manifest.Role) (missing []unsent.Missing) {
+	for key, m := range r.reported {
+		if role, isSent := inputs()[m.Name]; !isSent || role == manifest.RolePerUnit && key.isSystem {
+			missing = append(missing, m)
 		}
 	}
+	slices.SortFunc(missing, func(a, b unsent.Missing) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Reason, b.Reason))
+	})
 	return missing
 }
 
@@ -198,7 +196,7 @@ func (r *reviewer) finish(report *Report) *unsent.Lacking {
 	} else if !has(ledger.Accepted) {
 		r.lacking.Untested = slices.DeleteFunc(slices.Clone(r.review.Mentioned), r.isReported)
 	}
-	if report.Combined == nil {
+	if report.Combined == nil || report.Combined.Failure.Failed() {
 		r.lacking.Mentioned = slices.DeleteFunc(r.lacking.Mentioned, r.review.IsOfCombine)
 	}
 	r.lacking.Offered = r.review.Offered

@@ -127,3 +127,20 @@ func TestWhenAMentionedFileIsARisk(t *testing.T) {
 		})
 	}
 }
+
+func TestOneReportAmongManyHarmlessOnesIsARisk(t *testing.T) {
+	const units = 1100
+	inProject(t, func(p *project) {
+		j := p.submitNative(units, func(u gridtest.Unit) gridtest.Result {
+			result := gridtest.Result{Outcome: record.Outcome{Stderr: []byte("cat: calib.json: No such file\n")}}
+			if u.Number < units-1 {
+				result.Outcome.Stderr = []byte("pattern not found in report.csv\n")
+			}
+			return result
+		})
+		p.options.AcceptRisks = []string{"missing:report.csv"}
+		if got := p.download(j, func() {}); !slices.Equal(got, []string{"missing:calib.json"}) {
+			p.T.Errorf("got %q", got)
+		}
+	})
+}

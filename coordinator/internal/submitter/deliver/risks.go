@@ -3,6 +3,8 @@ package deliver
 import (
 	"context"
 	"errors"
+	"io"
+	"path"
 	"slices"
 
 	"idlegrid/agent/program"
@@ -33,6 +35,20 @@ func (d *delivery) withhold(found ...notice.Notice) error {
 
 func withoutRisks(notices []notice.Notice) []notice.Notice {
 	return slices.DeleteFunc(slices.Clone(notices), func(n notice.Notice) bool { return n.Kind == notice.Risk })
+}
+
+// leaveWithheld removes the combined result of withheld units. It prints the messages of a one-line job, which may explain the risk.
+func (d *delivery) leaveWithheld(folder *results.Folder) (err error) {
+	if d.combineErr != nil {
+		d.Notes = append(d.Notes, notice.Warningf("%v", d.combineErr))
+	}
+	if d.Combined != nil {
+		err = folder.DropCombined()
+	}
+	if d.options.Temporary {
+		err = errors.Join(err, d.replay(folder, io.Discard))
+	}
+	return err
 }
 
 // reviewFolder is reviewUnits for a results folder.
@@ -69,7 +85,7 @@ func (d *delivery) missingFiles(ctx context.Context, withMentions bool) []notice
 	if d.reviewer == nil {
 		return nil
 	}
-	missing := d.reviewer.reportedMissing(d.Rows, d.inputRoles(ctx))
+	missing := d.reviewer.reportedMissing(d.inputRoles(ctx))
 	if d.Lacking = d.reviewer.finish(d.Report); withMentions {
 		missing = append(missing, d.Lacking.Mentioned...)
 	}
@@ -88,10 +104,10 @@ func (d *delivery) reviewCombined(ctx context.Context) error {
 		for _, w := range (warnings.Job{Subject: combineSubject}).Of(results.NoticesOf(0, d.Combined.Status, stderr)) {
 			found = append(found, w.Notice)
 		}
-		if d.reviewer != nil && d.Combined.Status == ledger.Accepted {
-			d.reviewer.addStderr(combineUnit, stderr, nil)
+		if d.reviewer != nil {
+			d.reviewer.addStderr(combineSubject, d.Combined.Status, stderr, nil)
 		}
-		d.Combined.Notes = withoutRisks(found)
+		d.Notes = append(d.Notes, withoutRisks(found)...)
 	}
 	return d.withhold(slices.Concat(d.missingFiles(ctx, true), found)...)
 }
@@ -118,14 +134,27 @@ func (d *delivery) skippedUnits(folder *results.Folder) ([]notice.Notice, error)
 	if earlier == "" {
 		return nil, nil
 	}
-	unit, found, err := folder.FirstWithoutFiles()
+	unit, found, err := folder.FirstWithout(path.Ext(earlier))
 	if !found {
 		return nil, err
 	}
 	return []notice.Notice{
-		notice.SkippedUnits.Newf("unit %d had earlier outputs, such as %s, and returned no file, so the combine step would lack its result", unit, earlier).
+		notice.SkippedUnits.Newf("unit %d had earlier outputs, such as %s, and returned none, so the combine step would lack its result", unit, earlier).
 			WithHint("move the earlier outputs out of the job's folder; reuse: true skips the units that have not changed"),
 	}, err
+}
+
+// errPreviewed discards the table of previewTable.
+var errPreviewed = errors.New("the table was only checked")
+
+// previewTable finds the risks of a table before its results replace others. The export reports any other error.
+func (d *delivery) previewTable(_ context.Context, folder *results.Folder) error {
+	if d.Staged && d.Complete() && d.options.Table != "" {
+		if err := d.exportOutputOf(folder); d.Stage == Withholding {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkTableChanges is results.Table.Check.
@@ -139,7 +168,10 @@ func (d *delivery) checkTableChanges(c results.Changes) error {
 		found = append(found, notice.TableBytes.Newf("%s would lack some bytes of the units' output, because that is not UTF-8 text", d.options.Table).
 			WithHint("a .jsonl table has the exact output"))
 	}
-	return d.withhold(found...)
+	if err := d.withhold(found...); err != nil || !d.Staged {
+		return err
+	}
+	return errPreviewed
 }
 
 // supersededRisk describes the units whose output was printed, and is no longer accepted.

@@ -229,7 +229,7 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Support)) {
 		if warning := d.Support[name].Warning; warning != "" {
-			notify(notice.Warningf("%s: %s", name, warning))
+			notify(notice.MayDiffer.Newf("%s: %s", name, warning))
 		}
 	}
 }

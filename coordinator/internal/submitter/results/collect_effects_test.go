@@ -115,19 +115,20 @@ func TestNoProgramIsCollectedIntoTheSearchPath(t *testing.T) {
 	}
 }
 
-func TestRepeatedNamesEqualTextFiles(t *testing.T) {
+func TestRepeatedNamesEqualFiles(t *testing.T) {
 	c := newCollector(t)
 	for unit, own := range []string{"a.txt", "b.txt"} {
 		put(t, c.f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{
 			{Path: own, Data: []byte("done\n")},
 			{Path: "empty"},
 			{Path: "log.txt", Data: []byte("done\n")},
-			{Path: "index", Data: []byte("a\x00b")},
+			{Path: "all.gz", Data: []byte("a\x00b")},
+			{Path: "a.db-shm", Data: []byte("a")},
 			{Path: "clash", Data: []byte(own)},
 			{Path: "table.csv", Data: []byte("1\n")},
 		}}})
 	}
-	if got, err := c.f.Repeated([]string{"table.csv"}); err != nil || !reflect.DeepEqual(got, []string{"log.txt"}) {
+	if got, err := c.f.Repeated([]string{"table.csv"}); err != nil || !reflect.DeepEqual(got, []string{"all.gz", "log.txt"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

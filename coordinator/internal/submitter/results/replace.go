@@ -60,8 +60,8 @@ func (f *Folder) ReplaceParent() error {
 	parent.job = f.job
 	err = errors.Join(f.Close(), parent.clear()) // Windows moves and removes nothing that is open.
 	f.root, f.lock, f.dir = parent.root, parent.lock, parent.dir
-	for _, name := range []string{jobFile, unitsFolder, indexFile} {
-		if err == nil {
+	for _, name := range []string{jobFile, unitsFolder, indexFile, combinedFolder} {
+		if _, missing := f.root.Lstat(filepath.Join(staging, name)); err == nil && (name != combinedFolder || missing == nil) {
 			err = durable.RetryWhileOpen(func() error { return f.root.Rename(filepath.Join(staging, name), name) })
 		}
 	}

@@ -2,7 +2,6 @@ package risk
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"idlegrid/agent/program"
@@ -29,7 +28,11 @@ func (e *Error) WithOverride(override string) error {
 
 // Repairs lists the hints of some risks, one on each line.
 func Repairs(risks []notice.Notice) string {
-	return strings.Join(distinct(risks, func(n notice.Notice) string { return n.Hint }), "\n")
+	lines := strings.Split(strings.Join(distinct(risks, func(n notice.Notice) string { return n.Hint }), "\n"), "\n")
+	for i, line := range lines {
+		lines[i] = program.Clean(line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // Describe lists the causes of some risks to results, one on each line.
@@ -43,9 +46,10 @@ func Describe(risks []notice.Notice) string {
 
 // distinct returns one part of each notice, without the empty and repeated ones.
 func distinct(notices []notice.Notice, part func(notice.Notice) string) (texts []string) {
+	isListed := map[string]bool{"": true}
 	for _, n := range notices {
-		if text := part(n); text != "" && !slices.Contains(texts, text) {
-			texts = append(texts, text)
+		if text := part(n); !isListed[text] {
+			texts, isListed[text] = append(texts, text), true
 		}
 	}
 	return texts

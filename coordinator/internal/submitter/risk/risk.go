@@ -19,6 +19,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
@@ -86,11 +87,11 @@ func Names(risks []notice.Notice) []string {
 	return slices.Compact(names)
 }
 
-// Overrides is Names for a message. If there are many, a glob stands for the risks to results of each topic.
+// Overrides is Names for a message. If there are many, or one cannot be printed, a glob stands for the risks to results of its topic.
 func Overrides(risks []notice.Notice) []string {
 	names := Names(risks)
 	for i, name := range names {
-		if topic, _ := notice.CutRisk(name); topic != "" && len(names) > maxRemedyNames {
+		if topic, _ := notice.CutRisk(name); topic != "" && (len(names) > maxRemedyNames || program.Clean(name) != name) {
 			names[i] = topic + ":*"
 		}
 	}

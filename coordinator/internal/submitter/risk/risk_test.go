@@ -86,15 +86,15 @@ func TestRemedy(t *testing.T) {
 
 func TestTheOverrideOfAnErrorAcceptsAllItsRisks(t *testing.T) {
 	for _, count := range []int{1, maxRemedyNames, 500} {
-		risks := []notice.Notice{notice.LostFiles.Newf("a link\x1b[2J").WithHint("copy it")}
+		risks := []notice.Notice{notice.LostFiles.Newf("a link\x1b[2J").WithHint("copy\x1bit"), notice.RepeatedFile.About("a\nb").Newf("")}
 		for i := range count {
 			risks = append(risks, notice.MissingFile.About(fmt.Sprintf("d/[%d] *.csv", i)).Newf("file %d", i).WithHint("send them"))
 		}
 		err, names := (&Error{Consequence: "it stops", Risks: risks}).WithOverride("accept them"), Overrides(risks)
-		if open := (Accepted{Names: names}).Open(risks); len(open) > 0 || len(names) > maxRemedyNames {
+		if open := (Accepted{Names: names}).Open(risks); len(open) > 0 || len(names) > maxRemedyNames || strings.Contains(fmt.Sprint(names), "\n") {
 			t.Errorf("%d risks: %q leaves %d open", count, names, len(open))
 		}
-		if text := err.Error(); strings.Count(text, "\n") > maxRemedyNames+1 || strings.Contains(text, "\x1b") || jobs.HintOf(err) != "copy it\nsend them\naccept them" {
+		if text := err.Error(); strings.Count(text, "\n") > maxRemedyNames+1 || strings.Contains(text, "\x1b") || jobs.HintOf(err) != "copy?it\nsend them\naccept them" {
 			t.Errorf("%d risks: %s\n%s", count, text, jobs.HintOf(err))
 		}
 	}

@@ -124,11 +124,12 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	return reviewEvent{start, observed, review.Unsettled(complete > 0, observed...), review.Mentioned, complete == 0, review.Rewritten(), reported}, nil
 }
 
-// withValues gives the client's variables the values that they had when it started this process.
+// withValues gives the client's variables the values that they had when it started this process. It may have set
+// others since.
 func withValues(names []string) unsent.Environment {
 	env := unsent.Environment{}
 	for _, name := range names {
-		env.Set(name, os.Getenv(name))
+		env.Set(name, cmp.Or(os.Getenv(name), "unknown"))
 	}
 	return env
 }

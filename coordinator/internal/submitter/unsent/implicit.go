@@ -51,7 +51,7 @@ var commandDependencies = []dependency{
 	depends(`^(gdal\w*|ogr\w*)(?:\.py)? `, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
 	depends(`^(Rscript|R) `, useName, ".Rprofile", ".Renviron"),
 	// Commands that only copy times and permissions, such as tar and rsync, are harmless.
-	depends(`^(ls) (?:.* )?-[A-Za-z]*[lt]|^(date|touch) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
+	depends(`^(ls) (?:.* )?-[A-Za-z]*t|^(date|touch) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
 	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t |^(touch) (?:.* )?-[dt]`, useAttribute, fileTimes),
 	depends(`^(stat) (?:[^%]*$|.*%[-\d.]*[w-zW-Z])`, useAttribute, fileTimes),
 	// The executable bit travels, so chmod +x and chmod 755 work.

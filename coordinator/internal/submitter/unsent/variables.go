@@ -72,7 +72,9 @@ func (f *finder) checkVariable(m mention) {
 
 func (f *finder) addIfSet(name string, m mention) {
 	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
-	if value, _ := f.env.lookup(name); value != "" && !isProvided && !region.IsVariable(name) && !f.job.Variables.has(name) {
+	value, _ := f.env.lookup(name)
+	isUnitDefault := name == "TZ" || region.IsVariable(name) && region.IsC(value)
+	if value != "" && !isProvided && !isUnitDefault && !f.job.Variables.has(name) {
 		f.add(Variable, name, m.reason())
 	}
 }

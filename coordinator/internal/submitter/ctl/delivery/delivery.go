@@ -270,9 +270,6 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 			c.Outcome.Stdout = nil
 		}
 		err = errors.Join(err, jobview.PrintOutput(d.con, c.Result, jobview.Streams{}))
-		for _, n := range c.Notes {
-			d.con.Notify(n)
-		}
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.Options.Combine == "" && ctx.Err() == nil:
