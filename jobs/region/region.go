@@ -55,6 +55,9 @@ func (n Needs) Describe() (needs, flags string) {
 	if len(n.Locales) > 0 {
 		names, repairs = append(names, "the locale "+strings.Join(n.Locales, " or ")), append(repairs, "--env LC_ALL=C.UTF-8")
 	}
+	if len(repairs) > 1 {
+		repairs = append(repairs, "both")
+	}
 	return strings.Join(names, " or "), strings.Join(repairs, " or ")
 }
 

@@ -115,7 +115,7 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_REGION:
 		needs, flags := m.Needs().Describe() // Those of a confidential job are secret.
 		return "the PC lacks " + cmp.Or(needs, "the job's time zone or locale"),
-			"to run without it, submit the job with " + cmp.Or(flags, "--env TZ=UTC or --env LC_ALL=C.UTF-8")
+			"to run without it, submit the job with " + cmp.Or(flags, "--env TZ=UTC or --env LC_ALL=C.UTF-8 or both")
 	case gridv1.Obstacle_OBSTACLE_SCRIPTS:
 		return "a package has an installation script, and the sandbox cannot run scripts",
 			"use PCs of another platform, or leave the package out; the operator finds its script in gridagent status"

@@ -53,3 +53,15 @@ func TestOrdinaryLinesDoNotStop(t *testing.T) {
 		t.Errorf("at most %d may stop", maxStopped)
 	}
 }
+
+func TestAJobWithALocaleReportsItsErrorsInEnglish(t *testing.T) {
+	testenv.Slow(t)
+	notShort(t)
+	if _, stderr, code := runAsAnalyst(t, t.TempDir(), "locale -a | grep -i de_DE.utf; gridctl parallel --local true ::: 1"); code != 0 {
+		testenv.Missing(t, "no German locale (.ci/run lists Debian's packages), or no sandbox: %s", stderr)
+	}
+	const script = `touch k1.dat; gridctl parallel --local --env LC_ALL=de_DE.UTF-8 'n={}; cat k$n.dat | wc -l; printenv LANGUAGE >&2' ::: 1`
+	if _, stderr, code := runAsAnalyst(t, t.TempDir(), script); code != 1 || !strings.Contains(stderr, "\nen\n") || !strings.Contains(stderr, "missing:k1.dat") {
+		t.Errorf("exit code %d\n%s", code, stderr)
+	}
+}

@@ -238,6 +238,7 @@ func (d *Draft) applyDefaults() {
 	m := &d.Spec.Job
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
 	m.Unobserved = m.IsNative() && d.hasWholeFolder()
+	d.keepErrorsEnglish()
 }
 
 // resolvePackages solves the job's packages, for this machine too if its combine step needs them.

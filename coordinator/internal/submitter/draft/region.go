@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -22,6 +23,14 @@ func (d *Draft) addZone() error {
 		m.Region = SetVariable(m.Region, manifest.EnvVar{Name: "TZ", Value: zone})
 	}
 	return err
+}
+
+// keepErrorsEnglish lets a job that sets a locale still report a missing file or program in words that gridctl can find.
+func (d *Draft) keepErrorsEnglish() {
+	m := &d.Spec.Job
+	if env := m.Variables(); m.IsNative() && !region.IsC(cmp.Or(env["LC_ALL"], env["LANG"])) && env["LC_MESSAGES"] == "" {
+		m.Region = SetVariable(m.Region, manifest.EnvVar{Name: "LANGUAGE", Value: "en"})
+	}
 }
 
 func ownZone() (string, error) {

@@ -18,7 +18,7 @@ import (
 const maxNamesakes = 5
 
 // buildDifference returns how conda-forge's build of a program of the table differs from the common ones, or "". R's difference concerns
-// one rare function, so only the manual names it.
+// one rare function, so addRPackages gives a note instead.
 func buildDifference(p program, set environment.Set) string {
 	if tool, _ := tools.Lookup(p.name); p.origin == fromTable && !p.isR() {
 		return tool.DifferenceIn(set.Versions[tool.Package])

@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/tools"
 )
 
 // maxRScript is the number of bytes of each script that are searched for packages.
@@ -30,6 +31,7 @@ type rPackages struct {
 	locked    map[string]rlibrary.Package // those of the project's lock file
 	// libraryDoubt says why the scripts may load other packages than the installed ones, or is empty.
 	libraryDoubt string
+	callsIconv   bool
 }
 
 func (r rPackages) names() []string { return slices.Concat(r.Required, r.Optional) }
@@ -89,6 +91,7 @@ func scanR(spec *manifest.Spec) (rPackages, error) {
 
 func packagesOf(sources []rlibrary.Source) rPackages {
 	r := rPackages{Uses: rlibrary.Scan(sources...)}
+	r.callsIconv = slices.ContainsFunc(sources, func(s rlibrary.Source) bool { return strings.Contains(s.Text, "iconv(") })
 	if slices.ContainsFunc(sources, func(s rlibrary.Source) bool { return rlibrary.ChoosesLibrary(s.Text) }) {
 		r.libraryDoubt = "the script chooses its own R library"
 	}
@@ -135,6 +138,9 @@ func (w *plan) addRPackages() {
 	}
 	if w.r.libraryDoubt != "" {
 		w.note(notice.MayDiffer.Newf("%s, so your packages may differ from the job's: list the versions with -p", w.r.libraryDoubt))
+	}
+	if tool, _ := tools.Lookup("Rscript"); w.r.callsIconv {
+		w.note(notice.MayDiffer.Newf("%s", tool.Difference))
 	}
 	if w.r.Doubt != "" {
 		w.note(notice.Unknown.Newf("cannot tell which package %s loads: add a call of library with its name", w.r.Doubt))

@@ -128,6 +128,7 @@ func TestChooseR(t *testing.T) {
 		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
 		{command: "Rscript fit.R", count: onAll, want: "risk: … Rscript, not …\nhint: add -p r-base==4.2.2,r-yaml==2.3.7,r-mass=7\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
 		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n[r-base==4.2.2 r-data.table r-bit64==1.0]"},
+		{command: "Rscript -e 'iconv(name)'", want: "note: conda-forge's R has another iconv, …\nsoftware: …\n[r-base==4.2.2]"},
 		{command: "Rscript -e '.libPaths(lib)'", want: "note: … its own R library, …\nsoftware: …\n[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(ours)'", want: "risk: … your R package ours (from GitHub), …\nhint: …\nsoftware: r-base 4.2.2\n[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(yaml)'", files: staleLock, want: "software: r-base 4.2.2, r-yaml 2.3.7 (renv.lock has 2.4)\n[r-base==4.2.2 r-yaml==2.3.7]"},

@@ -34,6 +34,7 @@ func depends(pattern string, u use, names ...string) dependency {
 // commandDependencies match a program's name and its arguments, each of which is followed by a space.
 var commandDependencies = []dependency{
 	depends(`^(sort|comm|join|ls) `, useLocale, collation),
+	depends(`^([ef]?grep|sed|g?awk) .*\[[^]]*\pL-\pL`, useLocale, collation),
 	depends(`^(sort) `, useLanguage, numbers),
 	depends(`^([ef]?grep|sed|g?awk|rev) `, useLocale, characters),
 	depends(`^(wc) (?:.* )?(?:-\w*[mwL]|--chars|--words)`, useLocale, characters),
@@ -70,6 +71,7 @@ var codeDependencies = []dependency{
 	depends(`\b(osgeo|rasterio|fiona|geopandas|terra)\b`, useVariable, "GDAL_*", "OGR_*", "OSR_*", "SHAPE_*"),
 	depends(`\b(hash)\(`, useVariable, "PYTHONHASHSEED"),
 	depends(`\b(strxfrm|strcoll)\(`, useLocale, collation),
+	depends(`\b(setlocale)\(`, useLocale, collation, numbers, dates),
 	depends(`\b(get[cm]time|st_[cm]time(?:_ns)?|st_birthtime|utime|file\.mtime)\b`, useAttribute, fileTimes),
 	depends(`\b(st_uid|st_gid|S_IMODE|filemode)\b[^=]|\b(chmod)\(.*\b0o?[0-6]\d\d\b`, useAttribute, filePermissions),
 }
@@ -78,6 +80,7 @@ var codeDependencies = []dependency{
 var rDependencies = []dependency{
 	depends(`()`, useName, ".Rprofile", ".Renviron"),
 	depends(`\b(sort|order|factor)\(`, useLocale, collation),
+	depends(`\b(weekdays|months)\(|(%[aAbB])\b`, useLanguage, dates),
 }
 
 // implicitMentions returns the mentions for the dependencies that match a text. user is the name for a pattern that captures none.

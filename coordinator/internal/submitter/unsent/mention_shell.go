@@ -33,6 +33,9 @@ func shellMentions(script string) (mentions []mention) {
 		mentions = append(mentions, commandMentions(c)...)
 	}
 	for _, word := range list.Words {
+		if word.IsGlob { // The shell sorts the matches.
+			mentions = append(mentions, mention{text: collation, use: useLocale})
+		}
 		if word.Role.MayBeRead() && !word.IsPassedOn {
 			mentions = append(mentions, wordMention(word, useName))
 		}
@@ -59,6 +62,9 @@ func commandMentions(c calls.Command) (mentions []mention) {
 	mentions = append(mentions, implicitMentions(commandDependencies, strings.Join(line, " ")+" ", "")...)
 	if calls.LanguageOfProgram(program) == calls.Python {
 		mentions = append(mentions, implicitMentions(pythonDependencies, "", program)...)
+	}
+	if slices.ContainsFunc(arguments, func(a calls.Argument) bool { return a.IsGlob }) {
+		mentions = append(mentions, mention{text: collation, use: useLocale})
 	}
 	isOperand := func(a calls.Argument) bool { return !strings.HasPrefix(a.Word, "-") }
 	if c.SearchesCurrentFolder || program == "ls" && !slices.ContainsFunc(arguments, isOperand) {

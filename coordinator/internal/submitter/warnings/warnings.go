@@ -101,7 +101,7 @@ func (j Job) subject(n results.Notice) string {
 }
 
 func (j Job) omission(n results.Notice) Warning {
-	const topic, hint = "omitted", "write regular files by relative paths, or select the results with outputs in a job.yaml"
+	const topic, hint = "omitted", "write results as regular files by relative paths, within any outputs of the job; write other files to $TMPDIR"
 	if j.Caller == Python {
 		return warningf(notice.LostFiles, topic, "files of the calls are missing: %s", n.Message).withHint("write regular files below the current folder")
 	} else if n.Units == 1 {
