@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -68,7 +69,7 @@ func TestSlowStreamDoesNotDelayAnother(t *testing.T) {
 	}
 }
 
-func TestEveryWayToReadResultsWarnsOnce(t *testing.T) {
+func TestEveryWayToReadResultsReportsItsRisksAndWarningsOnce(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux PCs run this job, and observe it")
 	}
@@ -81,17 +82,20 @@ func TestEveryWayToReadResultsWarnsOnce(t *testing.T) {
 	defer func() { check(c.Close()) }()
 	job, ignore := must(c.Submit(t.Context(), filepath.Join(dir, "job.yaml"))), func(client.Result) error { return nil }
 	must(job.Wait(t.Context()))
-	for name, read := range map[string]func(){
-		"Stream":   func() { check(job.Stream(t.Context(), ignore)) },
-		"Results":  func() { check(job.Results(t.Context(), ignore)) },
-		"Download": func() { must(job.Download(t.Context(), t.TempDir())) },
+	for name, read := range map[string]func() error{
+		"Stream":  func() error { return job.Stream(t.Context(), ignore) },
+		"Results": func() error { return job.Results(t.Context(), ignore) },
+		"Download": func() error {
+			_, err := job.Download(t.Context(), t.TempDir())
+			return err
+		},
 	} {
-		var text string
-		for read(); len(messages) > 0; {
+		err, text := read(), ""
+		for len(messages) > 0 {
 			text += <-messages + "\n"
 		}
-		if strings.Count(text, `could not find the program "pdftotext"`) != 1 || strings.Count(text, "looked for calib.json") != 1 {
-			t.Errorf("%s gave:\n%s", name, text)
+		if strings.Count(fmt.Sprint(err), `could not find the program "pdftotext"`) != 1 || strings.Count(text, "looked for calib.json") != 1 {
+			t.Errorf("%s gave %v, after:\n%s", name, err, text)
 		}
 	}
 }
