@@ -117,7 +117,7 @@ func TestWaitRecomputesDamagedResults(t *testing.T) {
 	g := newGrid(t, always, always)
 	id := g.submit(g.job("damaged", 4, 1, ""))
 	g.must("gridctl", "results", "damaged", "--wait", "-d", "expected")
-	for _, output := range [][]string{{"--table", "table.csv"}, {"-d", "recomputed"}} {
+	for _, output := range [][]string{{"--table", "table.jsonl"}, {"-d", "recomputed"}} {
 		for _, report := range g.allReports(id) {
 			for _, a := range g.agents {
 				err := os.Truncate(filepath.Join(a.state, "blobs", report.Pack.Digest.String()), 1)

@@ -18,6 +18,7 @@ func TestPackedJobEqualsALocalRun(t *testing.T) {
 	g.put(g.path("project", "job.yaml"), `name: packed
 command: [sh, -c, 'echo $GRID_SEED; cksum; cat "$GRID_PARAM_file" lib/* | cksum; [ "$GRID_PARAM_file" -nt lib/00.txt ] && echo newer >&2; true']
 inputs: lib
+accept_risks: attribute:times
 stdin: ${file}
 units: {files: data/*.txt}
 combine: {command: [sh, -c, 'cat units/*/stdout lib/* | cksum']}

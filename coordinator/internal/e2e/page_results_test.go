@@ -19,7 +19,7 @@ func (g *grid) checkPageResults() {
 	id := g.submit(g.path("sweep", "job.yaml")).String()
 	g.exits(3, "gridctl", "wait", id)
 	g.exits(3, "gridctl", "retry", id, "--wait", "-d", g.path("sweep-folder"))
-	g.run("gridctl", "results", id, "--table", g.path("sweep.csv"))
+	g.run("gridctl", "results", id, "--table", g.path("sweep.csv"), "--accept-risk", "table:bytes")
 
 	get := g.browse(alice)
 	expect := func(path string, status int, texts ...string) string {

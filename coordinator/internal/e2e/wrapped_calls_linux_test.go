@@ -16,7 +16,7 @@ var wrappedCallFiles = map[string]string{
 	"model.py":     "parse = int\n",
 	"run.sh":       "python fit.py $1; echo finished\n",
 	"plain.sh":     "python3 plain.py $1; echo finished\n",
-	"plain.yaml":   "name: plain\ncommand: sh plain.sh 3\nunits: 1\nretries: 0\n",
+	"plain.yaml":   "name: plain\ncommand: sh plain.sh 3\nunits: 1\nretries: 0\naccept_risks: program:python3\n",
 	"sourcing.sh":  "source ./functions.sh\nfit $1; echo finished\n",
 	"functions.sh": "fit() { python fit.py $1; }\n",
 	"lacking.sh":   "absent-solver $1; echo finished\n",

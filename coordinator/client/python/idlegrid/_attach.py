@@ -210,7 +210,8 @@ class Attacher:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
         relative = below_current_folder(absolute)
         is_inside, name = relative is not None, relative.as_posix() if relative else str(path)
-        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or absolute in _COMMON_FOLDERS):
+        is_system = any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) and Path("/dev/shm") not in absolute.parents
+        if not is_inside and (is_system or absolute in _COMMON_FOLDERS):
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):

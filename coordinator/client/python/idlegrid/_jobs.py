@@ -16,9 +16,9 @@ is it with a stated timeout above six hours, which shows that the caller expects
 import functools
 import math
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -26,6 +26,7 @@ from ._calls import Call
 from ._chunks import Backlog, Unit
 from ._files import files_in
 from ._named import NamedMap
+from ._notice import Notice
 
 # A job is overdue this long after its units should have ended.
 OVERDUE_SECONDS = 20.0
@@ -52,6 +53,9 @@ class Job:
     is_unmeasured: bool = False  # The length of its calls was unknown at submission.
     is_short_lived: bool = False  # It expires after a day.
     is_overdue: bool = False
+    # The results that wait for the other units, because one of those may return a file that the code mentions. Each has the evidence of
+    # such files, and a function that delivers it.
+    waiting: dict[int, tuple[Callable[[], list[Notice]], Callable[[list[Notice]], None]]] = field(default_factory=dict)
     _starts_at: float = math.inf
     _expected_seconds: float = 0.0
     _measured_units: int = 0

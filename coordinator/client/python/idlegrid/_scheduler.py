@@ -23,7 +23,8 @@ from ._errors import CallFailedError, GridError, RiskError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._flush import flush
-from ._jobfolder import CHECKED_FILES, Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
+from ._jobfolder import (CHECKED_FILES, Changes, UnitResults, read_changes, read_last_printed, read_output, read_position, read_results,
+                         write_job)
 from ._jobs import Job
 from ._named import NamedMap
 from ._notice import Notice, evidence, info, notice_of, warning
@@ -446,30 +447,42 @@ class Scheduler:
         stderr, outcomes = read_output(folder / "stderr") if results else "", results.outcomes if results else []
         # A resumed map gets results again whose files are here already. A named map keeps the results of cancelled calls too.
         is_needed = any(not call.future.done() or job.named and call.future.cancelled() for call in unit.calls[:len(outcomes) or None])
-        found = self._unsent.review(unit.calls, event.get("observation", "") * is_needed, folder / "out" / CHANGED_FILES, stderr, outcomes)
+        review = self._unsent.review(unit.calls, event.get("observation", "") * is_needed, folder / "out" / CHANGED_FILES, stderr, outcomes)
         if results is None:
             _isolate_failure(unit, folder, failure, event.get("stopped", False))
+            self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
         else:
             warnings = list(map(notice_of, event.get("warnings", ())))
             self._progress.output(RUNNER_REMARK.sub("", AGENT_REMARK.sub("", stderr) if warnings else stderr))
             self._risks.notify(*(notice for notice in warnings if not notice.name))
-            found += [notice for notice in warnings if notice.name] + [evidence(*remark) for remark in RUNNER_REMARK.findall(stderr)]
-            risk = self._apply(changes, unit.calls, job.named, found) if is_needed else None
-            finished = list(zip(unit.calls, outcomes, results.printed))
-            if risk:
-                job.has_risk |= any(data.startswith(b"R") for data in outcomes)
-                self._unsent.forget(unit.calls[0].function)
-            elif is_needed and job.named:  # A saved call never runs again, so its files come first. One that has raised runs again.
-                saved = job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
-                for path in saved:  # Their new names may not be on disk yet.
-                    flush(self._server, job.named.folder, path)
-            unit.backlog.record(results.durations)
-            job.record(results.durations)
-            for call, data, printed in finished:
-                call.print_output(printed)
-                call.deliver(data, self._trusted, None if job.named else self._returned.keep_result, risk)
-            self._progress.results_delivered()
-        self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
+            found = [*review.reported, *(notice for notice in warnings if notice.name), *(evidence(*r) for r in RUNNER_REMARK.findall(stderr))]
+            deliver = functools.partial(self._deliver, job, event["unit"], results, changes if is_needed else None)
+            job.waiting[event["unit"]] = review.unsettled, lambda unsettled: deliver(found + unsettled)
+        if (is_last := len(job.waiting) == len(job.units)) or not review.unsettled():
+            for number, (find_unsettled, finish) in list(job.waiting.items()):
+                if not (unsettled := find_unsettled()) or is_last:
+                    del job.waiting[number]
+                    finish(unsettled)
+
+    def _deliver(self, job: Job, number: int, results: UnitResults, changes: Changes | None, found: list[Notice]) -> None:
+        """Complete the calls of a unit. changes is None if its files are not needed."""
+        unit = job.units[number]
+        risk = None if changes is None else self._apply(changes, unit.calls, job.named, found)
+        finished = list(zip(unit.calls, results.outcomes, results.printed))
+        if risk:
+            job.has_risk |= any(data.startswith(b"R") for data in results.outcomes)
+            self._unsent.forget(unit.calls[0].function)
+        elif changes is not None and job.named:  # A saved call never runs again, so its files come first. One that has raised runs again.
+            saved = job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
+            for path in saved:  # Their new names may not be on disk yet.
+                flush(self._server, job.named.folder, path)
+        unit.backlog.record(results.durations)
+        job.record(results.durations)
+        for call, data, printed in finished:
+            call.print_output(printed)
+            call.deliver(data, self._trusted, None if job.named else self._returned.keep_result, risk)
+        self._progress.results_delivered()
+        self._queue(unit.backlog, self._take_unit(job, number).calls, first=True)
 
     def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None, found: list[Notice]) -> RiskError | None:
         """Deliver a unit's files, unless the evidence so far has a risk. Return the error about the unit's risks."""

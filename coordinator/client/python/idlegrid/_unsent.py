@@ -1,15 +1,17 @@
 """Finds the files and variables that calls have here, but will lack on the PCs."""
 
 import fnmatch
+import functools
 import json
 import os
 import posixpath
 import re
 import threading
 import weakref
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
@@ -44,6 +46,11 @@ class _Work:
 
     def size(self) -> int:
         return len(self.shared) + len(self.per_call) + len(self.scripts)
+
+
+class Review(NamedTuple):
+    reported: list[Notice]  # the evidence in the unit's standard error
+    unsettled: Callable[[], list[Notice]]  # returns that of the mentioned files which no unit has returned so far
 
 
 class Unsent:
@@ -107,23 +114,21 @@ class Unsent:
         except (OSError, GridError):  # The review of the next trial run reports a lasting error.
             return True
 
-    def review(self, calls: list[Call], observation: str, written: Path, stderr: str, outcomes: list[bytes]) -> list[Notice]:
-        """Warn about the files that a trial run looked for. Return the evidence of the files that a unit lacked.
+    def review(self, calls: list[Call], observation: str, written: Path, stderr: str, outcomes: list[bytes]) -> Review:
+        """Warn about the files that a trial run looked for, and return what else is known of those that a unit lacked.
 
-        Those are the ones that its standard error reports, and the mentioned ones that no unit has returned so far. Results are
-        delivered as they arrive, so they cannot wait for later units.
         written is the folder with the unit's returned files, which are not delivered yet. A unit that has failed has no outcomes.
         """
         function, work = calls[0].function, self._work_of[calls[0].function]
         mentioned = [missing for missing in work.mentioned if outcomes and missing["name"] not in work.outputs]
         if not observation and not mentioned and not stderr:
-            return []
+            return Review([], list)
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
             unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
             answer = self._server.ask_about("review", unit | {"stderr": stderr})
         except (OSError, GridError) as error:
-            return [evidence("unknown", f"cannot check which files the calls lacked: {error}")]
+            return Review([evidence("unknown", f"cannot check which files the calls lacked: {error}")], list)
         has_results = any(data.startswith(b"R") for data in outcomes)  # A call that raised may not have reached its files.
         if observation and has_results:
             with self._lock:
@@ -137,8 +142,8 @@ class Unsent:
             had.update(map(Path, function.references.sources))  # A warning or traceback starts with the path of the script.
             reported = [missing for missing in reported if Path(missing["name"]) not in had]
         unsettled = {missing["name"] for missing in answer.get("unsettled", ()) if has_results}
-        lacked = [*reported, *(missing for missing in mentioned if missing["name"] in unsettled)]
-        return evidence_of(map(_lack_of, lacked), self._is_public, work.offered)
+        describe = functools.partial(evidence_of, is_public=self._is_public, offered=work.offered)
+        return Review(describe(map(_lack_of, reported)), lambda: describe(_lack_of(m) for m in mentioned if m["name"] in unsettled - work.outputs))
 
     def rewritten(self, function: Function) -> list[str]:
         """Return some files that a function's calls have looked for in vain and then returned."""

@@ -161,7 +161,7 @@ class NamedMaps(RiskTest):
 class CorrectScripts(RiskTest):
     def test_a_second_run_with_equal_files(self):
         Path("out").mkdir()
-        f = self.function(SAVE.replace("return n", "open('last.txt', 'w').close()"))
+        f = self.function(SAVE.replace("return n", "if n == 2: open('last.txt', 'w').close()"))
         for _ in range(2):
             with idlegrid.Pool(progress=False) as pool:
                 pool.map(f, [1, 2, 3])

@@ -17,7 +17,7 @@ from pathlib import Path
 from unittest import mock
 
 import idlegrid
-from fake_grid import TIMEOUT, GridTest
+from fake_grid import TIMEOUT, GridTest, _judge
 from idlegrid import _executor, _timezone, _windows
 from idlegrid._encode import encode_result
 from idlegrid._failures import CallFuture, Failures
@@ -65,6 +65,7 @@ class Calls(GridTest):
             self.assertNotIn("warning", self.stderr.getvalue())
 
     def test_a_string_is_not_looked_up_on_a_server(self) -> None:
+        _judge()  # The judge of risks must start before the mock hides gridctl.
         original = os.path.exists  # From Python 3.14, Path.exists calls it too.
         with mock.patch("os.path.exists", side_effect=lambda path: str(path).startswith(str(self.root)) and original(path)) as exists:
             with self.assert_risks(r"missing:\\localhost\share\a.csv", "(a string with a network path)"):
