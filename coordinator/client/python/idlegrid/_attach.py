@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, below_current_folder, folder_named, is_settled, looks_like_path
+from ._imports import is_library_file
 from ._server import Server
 from ._windows import IS_WINDOWS, is_on_other_server
 
@@ -211,7 +212,7 @@ class Attacher:
         relative = below_current_folder(absolute)
         is_inside, name = relative is not None, relative.as_posix() if relative else str(path)
         is_system = any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) and Path("/dev/shm") not in absolute.parents
-        if not is_inside and (is_system or absolute in _COMMON_FOLDERS):
+        if not is_inside and (is_system or absolute in _COMMON_FOLDERS or is_library_file(str(real))):
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):

@@ -99,15 +99,13 @@ def is_output_file(value: Any) -> bool:
     return is_file and type(value.fs).__name__ == "LocalFileSystem" and "r" not in value.mode
 
 
-def strings_in(value: object) -> dict[str, bool]:
+def strings_in(value: object) -> set[str]:
     """Return the strings in a value that may name files. Those in code, such as a function's constants, do not count.
 
-    Each maps to whether it is in containers and records of settings only. A bare word counts only there. In other objects, such as a
-    pipeline, it is a label.
+    A bare word counts only in containers and records of settings. In other objects, such as a pipeline, it is a label.
     """
     seen = set(ENVIRON_NAMES)  # The environment is not sent, so neither are the files that it names.
-    names: dict[str, bool] = {}
-    todo = deque([(value, True)])
+    names, todo = set(), deque([(value, True)])
     while todo and len(seen) < MAX_SEARCHED:
         part, in_settings = todo.popleft()
         if id(part) in seen:
@@ -116,7 +114,7 @@ def strings_in(value: object) -> dict[str, bool]:
         kind = type(part)
         if issubclass(kind, str):
             if len(text := str.__str__(part)) < 4096 and (in_settings or looks_like_path(text)):
-                names[text] = in_settings or names.get(text, False)
+                names.add(text)
         elif isinstance(part, (tuple, list, dict, set, frozenset)):
             if len(part) <= MAX_FILE_NAMES:
                 items = [*filter(_may_be_file_key, part), *part.values()] if isinstance(part, dict) else part

@@ -17,7 +17,7 @@ from typing import Any
 from ._attach import Attacher
 from ._environ import ENVIRON_NAMES, EnvironUse, mapping_behind, may_show_environ
 from ._errors import GridError
-from ._files import Attachment, ValueStore, is_output_file, looks_like_path, strings_in
+from ._files import Attachment, ValueStore, is_output_file, is_record, looks_like_path, strings_in
 from ._imports import imported_by_code
 from ._lazy import ResolvingPickler, dumps
 from ._secrets import SecretFinder
@@ -182,11 +182,11 @@ class CallPickler:
     def _named_files(self, values: list[object]) -> list[Attachment]:
         for value in values:
             if id(value) not in self._named:
-                in_settings = strings_in(value)
-                self.files.check_argument(value, strings := set(in_settings))
+                strings = strings_in(value)
+                self.files.check_argument(value, strings)
                 # The path in another object, such as a memmap or an image, usually only records where its data came from.
-                files = [file for name in filter(looks_like_path, strings)
-                         if (file := self.files.for_string(name, "" if in_settings[name] else "unknown"))]
+                topic = "" if isinstance(value, (str, list, tuple, dict, set)) or is_record(type(value)) else "unknown"
+                files = [file for name in filter(looks_like_path, strings) if (file := self.files.for_string(name, topic))]
                 self._named[id(value)] = value, files, strings
             self.files.add_values(self._named[id(value)][2])
         return [file for value in values for file in self._named[id(value)][1]]

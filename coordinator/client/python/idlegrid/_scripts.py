@@ -46,10 +46,10 @@ def script_of_function(function: FunctionType) -> tuple[Script, set[str]]:
         elif isinstance(value, Path) and os.path.abspath(value) == os.getcwd():
             literals.append((name, "Path('.')"))
         elif isinstance(value, (list, tuple, dict)):
-            strings |= (found := set(strings_in(value)))
+            strings |= (found := strings_in(value))
             others |= {text for text in found if looks_like_path(text) or text.isupper()}  # files and variables
         elif isinstance(value, str) or is_record(type(value)):
-            strings.update(strings_in(value))
+            strings |= strings_in(value)
     script = _script_of_code(code, code.co_filename, tuple(literals), frozenset(others))
     texts = frozenset((name, str.__str__(value)) for name, value in variables.items() if isinstance(value, str))
     return script._replace(variables=texts), strings - others
