@@ -19,6 +19,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -260,7 +261,7 @@ func TestAFailureReplacesTheSuccessOfARevokedAgent(t *testing.T) {
 	})
 }
 
-func TestFollowingWarnsOfAPrintedResultThatWasRevoked(t *testing.T) {
+func TestAPrintedResultThatWasRevokedIsARisk(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			return gridtest.Result{Takes: time.Minute + time.Duration(u.Number)*time.Hour, Outcome: record.Outcome{Stdout: []byte(u.On.IP)}}
@@ -276,8 +277,11 @@ func TestFollowingWarnsOfAPrintedResultThatWasRevoked(t *testing.T) {
 		})
 		_, err := j.deliver(deliver.Options{Wait: true, Follow: true})
 		operator.Wait()
-		if notices := strings.Join(j.notices, "\n"); err != nil || !strings.Contains(notices, "the output of 1 unit is no longer accepted") {
-			t.Errorf("%v, %q", err, notices)
+		if withheld, isRisk := errors.AsType[*risk.Error](err); !isRisk || withheld.Risks[0].Name != "printed:withdrawn" {
+			t.Errorf("%v, %q", err, j.notices)
+		}
+		if _, err := j.deliver(deliver.Options{Wait: true, Follow: true}); err != nil || len(j.followed) != 2 {
+			t.Errorf("the repair printed %d units: %v", len(j.followed), err)
 		}
 	})
 }
