@@ -54,10 +54,11 @@ func (w wineLaptop) submitFromShells() {
 	if strings.Count(want, ",accepted,") != 12 || !strings.Contains(want, "ATL.csv,accepted,,7.8") {
 		w.t.Fatalf("the table from bash:\n%s", want)
 	}
+	onWindows := strings.Replace(line, "/usr/bin/", "", 1)
 	for shell, run := range map[string]func(){
-		"cmd.exe":                  func() { w.inCmd(line) },
-		"cmd.exe with backslashes": func() { w.inCmd(strings.NewReplacer("/", `\`, "mean.py", `.\mean.py`, `"`, "").Replace(line)) },
-		"PowerShell":               func() { w.inPowerShell(0, line).says(w.t, "check the command: python3 mean.py {}") },
+		"cmd.exe":                  func() { w.inCmd(onWindows) },
+		"cmd.exe with backslashes": func() { w.inCmd(strings.NewReplacer("/", `\`, "mean.py", `.\mean.py`, `"`, "").Replace(onWindows)) },
+		"PowerShell":               func() { w.inPowerShell(0, line).says(w.t, "check the command: /usr/bin/python3 mean.py {}") },
 	} {
 		run()
 		if got := w.takeTable(); got != want {
