@@ -54,6 +54,8 @@ var commandDependencies = []dependency{
 	// Commands that only copy times and permissions, such as tar and rsync, are harmless.
 	depends(`^(ls) (?:.* )?-[A-Za-z]*t|^(date|touch) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
 	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t |^(touch) (?:.* )?-[dt]`, useAttribute, fileTimes),
+	// make would take an outdated target for a current one, unless it has -B or --always-make.
+	depends(`^(make) (?:(?:[^-\s]\S*|-[^B\s-][^B\s]*|--[^a\s]\S*)? )*$`, useAttribute, fileTimes),
 	depends(`^(stat) (?:[^%]*$|.*%[-\d.]*[w-zW-Z])`, useAttribute, fileTimes),
 	// The executable bit travels, so chmod +x and chmod 755 work.
 	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) |^(chown|chgrp) |^(chmod) (?:-R )?(?:[ugoa]*(?:[-=][rwx]|\+[rwx]*[rwst])|0?[0-6]\d\d |0?7[0-46]\d )`, useAttribute, filePermissions),
