@@ -67,6 +67,11 @@ class Job:
     def futures(self) -> Iterator[Future[Any]]:
         return (call.future for call in self.calls())
 
+    def has_all_results(self) -> bool:
+        """Report whether every remaining unit is in waiting, or has only cancelled calls."""
+        return len(self.waiting) == len(self.units) or self.has_cancelled_calls and all(
+            number in self.waiting or all(call.future.done() for call in unit.calls) for number, unit in self.units.items())
+
     def mark_calls_overdue(self) -> None:
         for call in self.calls():
             call.was_overdue = True

@@ -232,6 +232,8 @@ class Scheduler:
             backlog.waiting = deque(call for call in backlog.waiting if not call.future.done())
         for job in self._jobs:
             job.has_cancelled_calls = any(future.cancelled() for future in job.futures())
+            if job.waiting and not job.closed_with and job.has_all_results():
+                self._try_to_deliver(job, functools.partial(self._release, job, is_last=True))
             self._close_if_unneeded(job)
 
     def _close_if_unneeded(self, job: Job) -> None:
@@ -376,14 +378,19 @@ class Scheduler:
         elif kind == "waiting":
             job.reason, job.is_held = event.get("message", ""), event.get("held", False)
         elif kind == "result":
-            try:
-                self._receive(job, event)
-            except (OSError, GridError) as error:  # A named map's job keeps its results for the next attempt.
-                self._fail(job, GridError(f"cannot read or save a result: {error}", "internal"))
-                self._close(job, "detach" if job.named else "cancel")
+            self._try_to_deliver(job, lambda: self._receive(job, event))
             self._close_if_unneeded(job)
         elif kind == "done":
-            self._end(job, event["state"])
+            self._try_to_deliver(job, lambda: self._release(job, is_last=True))
+            if not job.closed_with:
+                self._end(job, event["state"])
+
+    def _try_to_deliver(self, job: Job, deliver: Callable[[], None]) -> None:
+        try:
+            deliver()
+        except (OSError, GridError) as error:  # A named map's job keeps its results for the next attempt.
+            self._fail(job, GridError(f"cannot read or save a result: {error}", "internal"))
+            self._close(job, "detach" if job.named else "cancel")
 
     def _end(self, job: Job, state: str) -> None:
         """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
@@ -458,11 +465,15 @@ class Scheduler:
             found = [*review.reported, *(notice for notice in warnings if notice.name), *(evidence(*r) for r in RUNNER_REMARK.findall(stderr))]
             deliver = functools.partial(self._deliver, job, event["unit"], results, changes if is_needed else None)
             job.waiting[event["unit"]] = review.unsettled, lambda unsettled: deliver(found + unsettled)
-        if (is_last := len(job.waiting) == len(job.units)) or not review.unsettled():
-            for number, (find_unsettled, finish) in list(job.waiting.items()):
-                if not (unsettled := find_unsettled()) or is_last:
-                    del job.waiting[number]
-                    finish(unsettled)
+        if (is_last := job.has_all_results()) or not self._risks.judge(review.unsettled()):
+            self._release(job, is_last)
+
+    def _release(self, job: Job, is_last: bool) -> None:
+        """Deliver the waiting results whose mentioned files are no risk, or all of them if no further result is expected."""
+        for number, (find_unsettled, finish) in list(job.waiting.items()):
+            if is_last or not self._risks.judge(find_unsettled()):
+                del job.waiting[number]
+                finish(find_unsettled())
 
     def _deliver(self, job: Job, number: int, results: UnitResults, changes: Changes | None, found: list[Notice]) -> None:
         """Complete the calls of a unit. changes is None if its files are not needed."""

@@ -4,6 +4,8 @@ import contextlib
 import importlib
 import os
 import shutil
+import threading
+import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -11,7 +13,7 @@ from unittest import mock
 import joblib
 
 import idlegrid
-from fake_grid import GridTest
+from fake_grid import TIMEOUT, GridTest
 from idlegrid._server import Server
 
 SAVE = "def f(n):\n    with open(f'out/{n}.txt', 'w') as file: file.write(str(10 * n))\n    return n"
@@ -97,6 +99,24 @@ class Raising(RiskTest):
         with self.assert_risks("missing:a.ini"):
             next(self.executor().map(f, "ab"))
         self.assertEqual(self.grid.jobs[0].calls, [1, 1])
+
+    def test_a_result_waits_neither_for_an_accepted_risk_nor_for_a_cancelled_call(self):
+        self.write("a.ini", "1")
+        gate = self.root / "gate"
+        self.addCleanup(gate.touch)
+        f = self.function("import os, time\ndef f(gate):\n    while gate and not os.path.exists(bytes.fromhex(gate)): time.sleep(0.05)\n"
+                          "    return os.path.exists('a.ini')")
+        results = self.executor(accept_risks="missing:a.ini").map(f, ["", bytes(gate).hex()], timeout=TIMEOUT)
+        self.assertFalse(next(results))
+        grid, scheduler_may_continue = self.executor(), threading.Event()
+        grid._scheduler._actions.put(scheduler_may_continue.wait)  # Both calls share a job.
+        first, second = grid.submit(f, ""), grid.submit(f, bytes(gate).hex())
+        scheduler_may_continue.set()
+        while not any(job.waiting for job in list(grid._scheduler._jobs)):
+            time.sleep(0.01)
+        second.cancel()
+        self.assertIsInstance(first.exception(TIMEOUT), idlegrid.RiskError)
+        gate.touch()
 
     def test_units_append_equal_bytes(self):
         f = self.function("def f(n):\n    with open('all.bin', 'ab') as file: return file.write(bytes(4))")
