@@ -220,7 +220,7 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 	steps := []func(context.Context, *results.Folder) error{d.reviewFolder, d.verify, d.combine, d.previewTable, d.replace, d.export, d.sync}
 	for _, step := range steps {
 		if err := step(ctx, folder); d.Stage == Withholding {
-			return errors.Join(err, d.leaveWithheld(folder))
+			return errors.Join(err, d.explainWithheld(folder))
 		} else if err != nil {
 			return err
 		}
@@ -362,7 +362,11 @@ func (d *delivery) combine(ctx context.Context, folder *results.Folder) error {
 	if d.Combined, d.combineErr = d.hooks.Combine(ctx, folder); ctx.Err() != nil {
 		return cmp.Or(d.combineErr, context.Cause(ctx))
 	}
-	return d.reviewCombined(ctx)
+	err := d.reviewCombined(ctx)
+	if d.Stage == Withholding && !d.description.Sealed { // The grid may have deleted the program of a sealed job.
+		return errors.Join(err, folder.DropCombined())
+	}
+	return err
 }
 
 func (d *delivery) export(ctx context.Context, folder *results.Folder) error {

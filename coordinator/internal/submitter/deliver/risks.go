@@ -37,18 +37,15 @@ func withoutRisks(notices []notice.Notice) []notice.Notice {
 	return slices.DeleteFunc(slices.Clone(notices), func(n notice.Notice) bool { return n.Kind == notice.Risk })
 }
 
-// leaveWithheld removes the combined result of withheld units. It prints the messages of a one-line job, which may explain the risk.
-func (d *delivery) leaveWithheld(folder *results.Folder) (err error) {
+// explainWithheld reports the messages that may explain a risk: a failure of the combine step, and those of a one-line job's units.
+func (d *delivery) explainWithheld(folder *results.Folder) error {
 	if d.combineErr != nil {
 		d.Notes = append(d.Notes, notice.Warningf("%v", d.combineErr))
 	}
-	if d.Combined != nil {
-		err = folder.DropCombined()
+	if !d.options.Temporary {
+		return nil
 	}
-	if d.options.Temporary {
-		err = errors.Join(err, d.replay(folder, io.Discard))
-	}
-	return err
+	return d.replay(folder, io.Discard)
 }
 
 // reviewFolder is reviewUnits for a results folder.

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -22,11 +23,11 @@ func reviewCombine(s *manifest.Spec, review *unsent.Review, j *unsent.Job) {
 	}
 }
 
-// sentOutput returns the value for unsent.Review.SentOutput: an input that the job names as an output, that its combine step reads from the
+// sentOutput returns the value for unsent.Review.SentOutput: an input that the job names as an output file, that its combine step reads from the
 // units, or that gridctl has delivered for a job with one of these marks.
 func sentOutput(s *manifest.Spec, marks []string, scripts []unsent.Script) string {
 	outputs := unsent.CombinedFiles(append(slices.Clone(scripts), unsent.Script{Text: manifest.JoinWords(s.Job.Combine.Args)}))
-	outputs = append(outputs, slices.DeleteFunc(slices.Clone(s.Job.Outputs), func(entry string) bool { return strings.Trim(entry, "./*") == "" })...)
+	outputs = append(outputs, slices.DeleteFunc(slices.Clone(s.Job.Outputs), func(entry string) bool { return path.Ext(entry) == "" || entry == "." })...)
 	delivered := results.UserWritten().Outputs(s.Dir)
 	for _, name := range s.Inputs {
 		if matchesAnyEntry(outputs, name) || slices.ContainsFunc(delivered.Of(name).Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {

@@ -55,7 +55,7 @@ var commandDependencies = []dependency{
 	depends(`^(ls) (?:.* )?-[A-Za-z]*t|^(date|touch) (?:.* )?(?:-r|--reference)|^(cp) (?:.* )?(?:-[A-Za-z]*u|--update)`, useAttribute, fileTimes),
 	depends(`^(find) .*(?:-[acm](?:time|min) |-[ac]?newer|%[ACTt])|^(test|\[) .* -[no]t |^(touch) (?:.* )?-[dt]`, useAttribute, fileTimes),
 	// make would take an outdated target for a current one, unless it has -B or --always-make.
-	depends(`^(make) (?:(?:[^-\s]\S*|-[^B\s-][^B\s]*|--[^a\s]\S*)? )*$`, useAttribute, fileTimes),
+	depends(`^(make) (?:(?:[^-\s]\S*|-[^B\s-][^B\s]*|-[Cf]\S*|--(?:[^a\s]|as)\S*)? )*$`, useAttribute, fileTimes),
 	depends(`^(stat) (?:[^%]*$|.*%[-\d.]*[w-zW-Z])`, useAttribute, fileTimes),
 	// The executable bit travels, so chmod +x and chmod 755 work.
 	depends(`^(stat) .*%[aAuUgG]|^(find) .*-(?:perm|user|group) |^(chown|chgrp) |^(chmod) (?:-R )?(?:[ugoa]*(?:[-=][rwx]|\+[rwx]*[rwst])|0?[0-6]\d\d |0?7[0-46]\d )`, useAttribute, filePermissions),
@@ -82,7 +82,7 @@ var codeDependencies = []dependency{
 var rDependencies = []dependency{
 	depends(`()`, useName, ".Rprofile", ".Renviron"),
 	depends(`\b(sort|order|factor)\(`, useLocale, collation),
-	depends(`\b(weekdays|months)\(|(%[aAbB])\b`, useLanguage, dates),
+	depends(`\b(weekdays|months)\(|(%[aAbB])(?:[^A-Za-z]|$)`, useLanguage, dates),
 }
 
 // implicitMentions returns the mentions for the dependencies that match a text. user is the name for a pattern that captures none.

@@ -54,6 +54,7 @@ func TestImplicitDependencies(t *testing.T) {
 		{"", "", "find a -mtime -1", fileTimes},
 		{"", "", "ls -t", fileTimes},
 		{"", "", "make", fileTimes},
+		{"", "", "make -CBuild --assume-old=a", fileTimes},
 		{"", "", "make -s --quiet REGION=B all", fileTimes},
 		{"", "", "cp -u a b", fileTimes},
 		{"", "", "tar czf a b; zip a b; cp -p a b; rsync -a a b; make -sB all; make x --always-make; ls -l a", ""},
