@@ -20,11 +20,12 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._calls import Call
 from ._chunks import Backlog, Unit
 from ._files import files_in
+from ._jobfolder import Changes, UnitResults
 from ._named import NamedMap
 from ._notice import Notice
 
@@ -34,6 +35,15 @@ MAX_REPLACED_AGE_SECONDS = 300.0
 # Starting a unit costs about this much. Shorter units are regrouped if each slot still has more than REGROUP_WAVES of them to run.
 TINY_UNIT_SECONDS = 1.0
 REGROUP_WAVES = 16
+
+
+class WaitingResult(NamedTuple):
+    """A unit's result that is not delivered yet, because another unit may return a file that the code mentions."""
+
+    results: UnitResults
+    changes: Changes | None  # None if the unit's files are not needed.
+    evidence: list[Notice]
+    find_unsettled: Callable[[], list[Notice]]  # See Review.
 
 
 @dataclass(eq=False)
@@ -53,9 +63,7 @@ class Job:
     is_unmeasured: bool = False  # The length of its calls was unknown at submission.
     is_short_lived: bool = False  # It expires after a day.
     is_overdue: bool = False
-    # The results that wait for the other units, because one of those may return a file that the code mentions. Each has the evidence of
-    # such files, and a function that delivers it.
-    waiting: dict[int, tuple[Callable[[], list[Notice]], Callable[[list[Notice]], None]]] = field(default_factory=dict)
+    waiting: dict[int, WaitingResult] = field(default_factory=dict)  # by unit number
     _starts_at: float = math.inf
     _expected_seconds: float = 0.0
     _measured_units: int = 0
@@ -68,7 +76,7 @@ class Job:
         return (call.future for call in self.calls())
 
     def has_all_results(self) -> bool:
-        """Report whether every remaining unit is in waiting, or has only cancelled calls."""
+        """Report whether every remaining unit has a waiting result, or only cancelled calls."""
         return len(self.waiting) == len(self.units) or self.has_cancelled_calls and all(
             number in self.waiting or all(call.future.done() for call in unit.calls) for number, unit in self.units.items())
 

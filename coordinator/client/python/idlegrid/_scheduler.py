@@ -23,9 +23,8 @@ from ._errors import CallFailedError, GridError, RiskError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._flush import flush
-from ._jobfolder import (CHECKED_FILES, Changes, UnitResults, read_changes, read_last_printed, read_output, read_position, read_results,
-                         write_job)
-from ._jobs import Job
+from ._jobfolder import CHECKED_FILES, Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
+from ._jobs import Job, WaitingResult
 from ._named import NamedMap
 from ._notice import Notice, evidence, info, notice_of, warning
 from ._pacing import MAX_JOBS_AHEAD, Pacer
@@ -463,22 +462,21 @@ class Scheduler:
             self._progress.output(RUNNER_REMARK.sub("", AGENT_REMARK.sub("", stderr) if warnings else stderr))
             self._risks.notify(*(notice for notice in warnings if not notice.name))
             found = [*review.reported, *(notice for notice in warnings if notice.name), *(evidence(*r) for r in RUNNER_REMARK.findall(stderr))]
-            deliver = functools.partial(self._deliver, job, event["unit"], results, changes if is_needed else None)
-            job.waiting[event["unit"]] = review.unsettled, lambda unsettled: deliver(found + unsettled)
-        if (is_last := job.has_all_results()) or not self._risks.judge(review.unsettled()):
+            job.waiting[event["unit"]] = WaitingResult(results, changes if is_needed else None, found, review.find_unsettled)
+        if (is_last := job.has_all_results()) or not self._risks.judge(review.find_unsettled()):
             self._release(job, is_last)
 
     def _release(self, job: Job, is_last: bool) -> None:
         """Deliver the waiting results whose mentioned files are no risk, or all of them if no further result is expected."""
-        for number, (find_unsettled, finish) in list(job.waiting.items()):
-            if is_last or not self._risks.judge(find_unsettled()):
-                del job.waiting[number]
-                finish(find_unsettled())
+        for number, waiting in list(job.waiting.items()):
+            if is_last or not self._risks.judge(waiting.find_unsettled()):
+                self._deliver(job, number)
 
-    def _deliver(self, job: Job, number: int, results: UnitResults, changes: Changes | None, found: list[Notice]) -> None:
-        """Complete the calls of a unit. changes is None if its files are not needed."""
+    def _deliver(self, job: Job, number: int) -> None:
+        """Complete the calls of a unit with its waiting result."""
         unit = job.units[number]
-        risk = None if changes is None else self._apply(changes, unit.calls, job.named, found)
+        results, changes, found, find_unsettled = job.waiting.pop(number)
+        risk = None if changes is None else self._apply(changes, unit.calls, job.named, found + find_unsettled())
         finished = list(zip(unit.calls, results.outcomes, results.printed))
         if risk:
             job.has_risk |= any(data.startswith(b"R") for data in results.outcomes)

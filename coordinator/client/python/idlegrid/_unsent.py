@@ -50,7 +50,8 @@ class _Work:
 
 class Review(NamedTuple):
     reported: list[Notice]  # the evidence in the unit's standard error
-    unsettled: Callable[[], list[Notice]]  # returns that of the mentioned files which no unit has returned so far
+    # Returns the evidence about the mentioned files that no unit has returned so far.
+    find_unsettled: Callable[[], list[Notice]] = list
 
 
 class Unsent:
@@ -122,13 +123,13 @@ class Unsent:
         function, work = calls[0].function, self._work_of[calls[0].function]
         mentioned = [missing for missing in work.mentioned if outcomes and missing["name"] not in work.outputs]
         if not observation and not mentioned and not stderr:
-            return Review([], list)
+            return Review([])
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
             unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
             answer = self._server.ask_about("review", unit | {"stderr": stderr})
         except (OSError, GridError) as error:
-            return Review([evidence("unknown", f"cannot check which files the calls lacked: {error}")], list)
+            return Review([evidence("unknown", f"cannot check which files the calls lacked: {error}")])
         has_results = any(data.startswith(b"R") for data in outcomes)  # A call that raised may not have reached its files.
         if observation and has_results:
             with self._lock:

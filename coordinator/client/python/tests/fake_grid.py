@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import types
 import unittest
 from collections import deque
@@ -242,6 +243,12 @@ class GridTest(ProjectTest):
         self.assertEqual(raised.exception.risks, names.split(), raised.exception)
         for text in texts:
             self.assertIn(text, str(raised.exception))
+
+    def until(self, condition):
+        deadline = time.monotonic() + TIMEOUT
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, self.stderr.getvalue())
+            time.sleep(0.01)
 
     def executor(self, **options):
         executor = idlegrid.Executor(**options)

@@ -5,7 +5,6 @@ import importlib
 import os
 import shutil
 import threading
-import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -112,8 +111,7 @@ class Raising(RiskTest):
         grid._scheduler._actions.put(scheduler_may_continue.wait)  # Both calls share a job.
         first, second = grid.submit(f, ""), grid.submit(f, bytes(gate).hex())
         scheduler_may_continue.set()
-        while not any(job.waiting for job in list(grid._scheduler._jobs)):
-            time.sleep(0.01)
+        self.until(lambda: any(job.waiting for job in list(grid._scheduler._jobs)))
         second.cancel()
         self.assertIsInstance(first.exception(TIMEOUT), idlegrid.RiskError)
         gate.touch()

@@ -2,7 +2,6 @@
 
 import itertools
 import os
-import time
 from unittest import mock
 
 import joblib
@@ -19,12 +18,6 @@ class Sleep(GridTest):
         super().setUp()
         self.enterContext(mock.patch.object(_sleep, "NOTE_SECONDS", 0))
         self.grid.paused = True
-
-    def until(self, condition):
-        deadline = time.monotonic() + TIMEOUT
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, self.stderr.getvalue())
-            time.sleep(0.01)
 
     def expect_note(self, text):
         self.until(lambda: text in self.stderr.getvalue())
