@@ -237,7 +237,7 @@ bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet ma
 
 # The skipped benchmarks take minutes each. benchmarks.md explains how to run them.
 microbench: ## run the short benchmarks of all packages, for a second each
-	$(GO) test -run '^$$' -bench . -skip 'Figures|EstimateAccuracy|TrialRuns' -benchtime 1s $(PACKAGES)
+	$(GO) test -run '^$$' -bench . -skip 'Figures|EstimateAccuracy' -benchtime 1s $(PACKAGES)
 
 # Each platform is one more compilation of all dependencies, so CI checks one for each system.
 MAIN_PLATFORMS := linux/amd64 windows/amd64 darwin/arm64

@@ -31,19 +31,6 @@
 // Windows. Freezing, limits and CPU time cover all processes of a unit. Native units see the machine's clock and installed
 // programs, so their outcomes may differ between runs. deploy/docs/programs.md describes their files and checkpoints.
 //
-// # Trial runs
-//
-// A run whose result counts is never observed. With Unit.Observe, the sandbox repeats the finished unit for a few seconds, records its
-// file lookups, and discards its output. Pool.Allow, Unit.Now and the context kill such a trial run. Whatever happens to it, Run
-// returns the unit's result.
-//
-// Three units of a job are observed: the first, the last, and the one at two thirds (manifest.Manifest.Observes). The first gets 4 s of
-// CPU time, to get past slow imports (jobs.FirstTrialCPU). The others and a combine step get 1.8 s each (jobs.TrialCPU), so that a job's
-// trial runs take less than ten seconds in total. A trial run that mostly waits ends 3 s after that time (jobs.TrialWait).
-//
-// A unit gets no trial run if its failure will be retried, or if its sandbox has ended with it. That happens after a timeout, and if the
-// unit leaves System V IPC objects behind. Package sandbox describes the record of a trial run.
-//
 // # WebAssembly checkpoints
 //
 // The module determines how it is checkpointed, and Inspect reports the method:

@@ -244,12 +244,6 @@ type Unit struct {
 	// Spool lets a large outcome go to a temporary file, Result.Spooled, instead of Result.Outcome. Without it an outcome is
 	// limited to record.MaxOutcome.
 	Spool bool
-	// Observe asks for Result.Observation, which comes from a trial run after the unit has ended. Only native units on Linux give one.
-	Observe bool
-	// TrialCPU limits the trial run's CPU time. 0 means jobs.TrialCPU.
-	TrialCPU time.Duration
-	// RetriedOnFailure is set if a failure of this run is not final. A failed run then gets no trial run.
-	RetriedOnFailure bool
 }
 
 // Result is what became of a unit. A unit that failed has an outcome too: what it wrote until then. With an error there
@@ -266,8 +260,6 @@ type Result struct {
 	Killed bool
 	// Spooled, unless nil, holds the outcome, and Outcome has only the exit code. The caller must release it.
 	Spooled *SpooledOutcome
-	// Observation is an encoded jobs.Observation, or empty.
-	Observation string
 }
 
 // UnusableError says that no unit of the program can run, here or anywhere, and how each would fail.

@@ -88,15 +88,11 @@ func (p *process) attend(tell func(bool)) {
 	}
 }
 
-// freeze freezes the child, soon, and its timers, at once. It kills a child that cannot be frozen, or is in a trial run.
+// freeze freezes the child, soon, and its timers, at once. It kills a child that cannot be frozen.
 func (p *process) freeze() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.isFrozenNow() || p.dead != nil || p.left {
-		return
-	}
-	if p.inTrial {
-		p.killNow(errTrialStopped)
 		return
 	}
 	p.froze = time.Now()

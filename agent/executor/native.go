@@ -195,11 +195,6 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 		result.Spooled.Release()
 		return Result{Times: result.Times, Memory: result.Memory}, err
 	}
-	if u.needsTrial(&result) {
-		if result.Observation, err = c.observe(ctx, u, request); err != nil {
-			d.pool.options.Log.Info("a trial run gave no observation; the unit's result is not affected", "why", err)
-		}
-	}
 	return result, nil
 }
 

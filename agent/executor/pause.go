@@ -35,11 +35,7 @@ func (p *Pool) PausedMemory(u *Unit) (uint64, bool) {
 	if c == nil {
 		return 0, false
 	}
-	c.mu.Lock()
-	finished := c.inTrial
-	c.mu.Unlock()
-	bytes, ok := c.memory()
-	return bytes, ok && !finished
+	return c.memory()
 }
 
 // track lets a unit be paused, until the returned function is called.

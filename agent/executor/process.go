@@ -46,7 +46,7 @@ type process struct {
 	program     *Program
 	warning     string        // the failures of its setup that do not keep units from running
 	units       time.Duration // its CPU time that was units', as results have it
-	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading, compiling and trial runs
+	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
 	// awaitsBackground is set once the running unit has waited for its background processes.
 	awaitsBackground atomic.Bool
 
@@ -58,8 +58,6 @@ type process struct {
 	stood  time.Duration       // how long it was frozen before
 	timers map[*timer]struct{} // that stand still while it is frozen
 	tell   func(frozen bool)   // nil: nobody is told
-
-	inTrial bool // it runs a trial run
 }
 
 // childKind says what kind of child to start.

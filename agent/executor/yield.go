@@ -82,7 +82,7 @@ func (p *Pool) Used() time.Duration {
 }
 
 // Overhead returns the CPU time that this process and its children have had so far for all that is no unit's: that of this
-// process, of loading and compiling programs, and of trial runs.
+// process, and of loading and compiling programs.
 func (p *Pool) Overhead() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

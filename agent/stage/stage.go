@@ -119,7 +119,7 @@ func Combine(ctx context.Context, environments Environments, p *plan.Plan, fetch
 	env := slices.DeleteFunc(slices.Concat(p.Manifest.Region, p.Manifest.Env), func(v manifest.EnvVar) bool {
 		return !c.Native || !region.IsVariable(v.Name) || strings.Contains(v.Value, "${")
 	})
-	return j.Program, &executor.Unit{Args: c.Args, Env: j.localEnv(env), Seed: p.Identity, Observe: !p.Manifest.Unobserved}, nil
+	return j.Program, &executor.Unit{Args: c.Args, Env: j.localEnv(env), Seed: p.Identity}, nil
 }
 
 // localEnv changes TZ in a native unit's variables to the form that this system understands.
@@ -190,10 +190,6 @@ func (j *Job) Unit(ctx context.Context, n uint64, wrap func(fetch Fetch) Fetch) 
 	m := j.Plan.Manifest
 	u := &executor.Unit{
 		Args: planned.Args, Env: j.localEnv(planned.Env), Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
-		Observe: m.Observes(n),
-	}
-	if n == 0 {
-		u.TrialCPU = jobs.FirstTrialCPU
 	}
 	if u.Inputs, err = fetch.files(ctx, planned.Inputs); err != nil {
 		return nil, err

@@ -79,9 +79,8 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 	if err := j.job.Refresh(ctx); err != nil {
 		return p, err
 	}
-	hooks := j.hooks()
-	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true, AcceptRisks: j.client.accepted.Names}, hooks)
-	if err := j.conclude(report, hooks, err); err != nil {
+	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true, AcceptRisks: j.client.accepted.Names}, j.hooks())
+	if err := j.conclude(report, err); err != nil {
 		return p, err
 	}
 	p.Partial = j.job.Partial()
@@ -98,8 +97,7 @@ func (j *Job) hooks() deliver.Hooks {
 }
 
 // conclude reports the notes of a delivery, and returns its error with the hints of any risks.
-func (j *Job) conclude(report *deliver.Report, hooks deliver.Hooks, err error) error {
-	hooks.Adviser.WarnOfLacking(report.Lacking)
+func (j *Job) conclude(report *deliver.Report, err error) error {
 	for _, n := range report.Notes {
 		j.client.notify(n)
 	}

@@ -47,7 +47,7 @@ func (j *Job) visitAll(ctx context.Context, until collect.Until, visit func(Resu
 		return visit(Result{Unit: unit, Parameters: byName(p, unit), Failure: r.Failure, Outcome: r.Data()})
 	}
 	report, err := deliver.Visit(ctx, deliver.Grid{Job: j.job}, until, j.client.accepted.Names, hooks)
-	return cmp.Or(j.conclude(report, hooks, err), report.Undelivered, j.job.PartialError())
+	return cmp.Or(j.conclude(report, err), report.Undelivered, j.job.PartialError())
 }
 
 func byName(p results.Parameters, unit uint64) map[string]string {

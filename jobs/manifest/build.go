@@ -64,7 +64,7 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
 	}
 	defer dir.close()
 	m := s.Job
-	m.Submitter = submitter
+	m.Submitter, m.Unobserved = submitter, m.IsNative()
 	m.Created = time.Unix(now.Unix(), 0).UTC()
 	m.Expires = m.Created.Add(s.Keep)
 	b := builder{spec: s, dir: dir, build: &Build{Manifest: &m, progress: s.Progress}, userFolder: &fileSource{dir: dir.dir, allowed: s.allowed}}

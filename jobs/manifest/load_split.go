@@ -141,15 +141,6 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 
 func blockName(file, number string) string { return stem(file) + ".block-" + number + path.Ext(file) }
 
-// StdinBlocks returns a pattern for path.Match that covers the names of the job's blocks, if units get them only as standard input.
-// Otherwise it returns "".
-func (s *Spec) StdinBlocks() string {
-	if s.split == nil || slices.Contains(s.Table.Inputs, "${"+blockColumn+"}") {
-		return ""
-	}
-	return blockName(escapeGlob(s.split.name), "[0-9]*[0-9]")
-}
-
 // cutAsTableOrLines cuts a file as CSV. Unless its name says that it is a table, that is a guess, which is noted where it matters.
 func (l *loader) cutAsTableOrLines(name string, text *io.SectionReader, s splitter) (cuts, error) {
 	c, err := s.cut(text)

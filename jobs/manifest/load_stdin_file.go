@@ -27,7 +27,7 @@ func (l *loader) warnOfStdinName() {
 	}
 	mention, isBlock := slices.IndexFunc(names, isUsed), l.spec.split != nil && stdin == "${"+blockColumn+"}"
 	if mention < 0 {
-		// This name is meant for labels, so only a trial run can warn about it.
+		// This name is meant for labels, so its use is no reason for a warning.
 		if isBlock && (isUsed("${block.name}") || isUsed("GRID_PARAM_block_name")) {
 			l.spec.Info = append(l.spec.Info, "${block.name} is only a name, and the block is standard input: to open it as a file, pass ${block}")
 		}

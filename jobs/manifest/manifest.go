@@ -70,7 +70,7 @@ type Manifest struct {
 	Tolerance float64
 	// Group is nil unless the job is confidential.
 	Group *Group
-	// Unobserved is set if the submitter needs no observations; see Observes.
+	// Unobserved is set in every new native job. Without it, agents of earlier releases repeat some units to record their file lookups.
 	Unobserved bool
 	// MemoryCeiling is set if the submitter stated no memory limit. It is the most that Memory may grow to; see MemoryGrows.
 	MemoryCeiling uint64
@@ -93,13 +93,6 @@ func (m *Manifest) MaxRuns() int {
 		return 1 + MaxCopies
 	}
 	return 1 + int(min(max(m.Copies, 0), MaxCopies))
-}
-
-// Observes reports whether a unit gets a trial run, which gives a jobs.Observation. The first, the last and one in between do. Earlier
-// releases expect observations from these units too.
-func (m *Manifest) Observes(unit uint64) bool {
-	last := m.Units - 1
-	return m.IsNative() && !m.Unobserved && (unit == 0 || unit == last*2/3 || unit == last)
 }
 
 // IsNative reports whether the units are native commands.

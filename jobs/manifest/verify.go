@@ -14,7 +14,7 @@ import (
 // so that clients and coordinators of every release keep it apart from the job's retries.
 func (m *Manifest) CheckOf(id jobs.JobID, units []uint64, avoid []jobs.AgentID) *Manifest {
 	check := m.RerunOf(CheckTarget(id), units)
-	check.VerifyPercent, check.Avoid, check.Unobserved = 0, nil, true
+	check.VerifyPercent, check.Avoid = 0, nil
 	for _, agent := range avoid {
 		check.Avoid = append(check.Avoid, keyPrefix(agent))
 	}

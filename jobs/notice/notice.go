@@ -12,7 +12,7 @@ type Kind string
 // The kinds of notices.
 const (
 	Risk     Kind = "risk"     // a reason to stop, unless the user accepts it by its name
-	Warning  Kind = "warning"  // a problem that does not change a job's results, or a finding of a trial run
+	Warning  Kind = "warning"  // a problem that does not change a job's results
 	Note     Kind = "note"     // a difference from a direct run that is harmless, or that only may happen
 	Hint     Kind = "hint"     // a step that the user can take
 	Progress Kind = "progress" // the start of a slow step

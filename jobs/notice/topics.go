@@ -12,7 +12,7 @@ type Topic struct {
 }
 
 // This table sorts all such evidence, for gridctl and both clients. A Risk is evidence of a wrong or incomplete result. A Note is a
-// harmless difference, or one that only may happen. Only the findings of trial runs are still plain warnings.
+// harmless difference, or one that only may happen.
 //
 // Users write the names of risks into commands and job files, so those must not change. Each has a colon and a subject, which tells it
 // from a private file or variable. The subject is in the table, or comes from About.

@@ -58,9 +58,6 @@ type UnitReport struct {
 	Failure jobs.Failure // zero: the unit succeeded
 	Times   jobs.Times   // of this run; travels in whole microseconds
 	Lineage Lineage
-	// Observation is an encoded jobs.Observation, or empty. Peers do not check it, because earlier releases ignore it, and all must
-	// accept the same reports.
-	Observation string
 }
 
 // Check returns an error if the report is beyond a bound, and thus would be refused by every peer. A writer
@@ -221,7 +218,7 @@ func (r *Report) proto() *gridv1.Report {
 
 func (u *UnitReport) proto() *gridv1.UnitReport {
 	p := &gridv1.UnitReport{
-		Unit: u.Unit, Failure: FailureToProto(u.Failure), Observation: []byte(u.Observation),
+		Unit: u.Unit, Failure: FailureToProto(u.Failure),
 		CpuUs: uint64(u.Times.CPU.Microseconds()), WallUs: uint64(u.Times.Wall.Microseconds()),
 	}
 	p.Lineage = u.Lineage.proto()
@@ -279,7 +276,7 @@ func reportFromProto(p *gridv1.Report) (*Report, error) {
 }
 
 func unitFromProto(p *gridv1.UnitReport) (UnitReport, error) {
-	u := UnitReport{Unit: p.GetUnit(), Observation: string(p.GetObservation())}
+	u := UnitReport{Unit: p.GetUnit()}
 	var err error
 	if len(p.GetOutcome()) > 0 {
 		if u.Outcome, err = jobs.DigestFromBytes(p.GetOutcome()); err != nil {

@@ -135,7 +135,7 @@ func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now t
 		return
 	}
 	finished := outbox.Result{
-		Report:  record.UnitReport{Unit: r.unit.Number, Failure: r.Failure, Times: r.Times, Observation: r.Observation},
+		Report:  record.UnitReport{Unit: r.unit.Number, Failure: r.Failure, Times: r.Times},
 		Outcome: r.outcome, Checkpointed: saver.Status().CPU,
 	}
 	if saver != nil {

@@ -147,7 +147,7 @@ func (w *Worker) runUnit(ctx context.Context, sl *slot) result {
 
 func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *executor.Unit) (r executor.Result, err error) {
 	bundle := sl.Current().Bundle
-	u.Spool, u.RetriedOnFailure = true, bundle.Trial || bundle.Attempt < sl.job.Manifest.Retries
+	u.Spool = true
 	if w.o.Output != nil {
 		var end func()
 		u.Output, end = w.o.Output.Start(id)

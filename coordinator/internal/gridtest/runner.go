@@ -35,7 +35,6 @@ type Result struct {
 	Spoils  int           // checkpoints from this one on are garbage, if above zero
 	Memory  uint64        // bytes that it needs after half of its time; it is killed then if its limit is lower
 
-	Observation string // an encoded jobs.Observation, or empty
 }
 
 // Work says what becomes of units. It is called when one starts, by many at once.
@@ -360,7 +359,7 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 	if u.ReplacesRun() {
 		res.Outcome.Stderr = append(res.Outcome.Stderr, jobs.CopyLine(jobs.ReplacedRun)...)
 	}
-	return executor.Result{Outcome: res.Outcome, Failure: res.Failure, Times: times, Memory: res.Memory, Observation: res.Observation}, nil
+	return executor.Result{Outcome: res.Outcome, Failure: res.Failure, Times: times, Memory: res.Memory}, nil
 }
 
 func (r *runs) start(program jobs.Digest, unit uint64, on *Machine, from time.Duration, of int) (*UnitRun, Work) {

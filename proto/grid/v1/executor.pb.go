@@ -532,11 +532,6 @@ type ExecutorRun struct {
 	Restart bool `protobuf:"varint,8,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Like ExecutorFile.checksums, for stdin.
 	StdinChecksums []byte `protobuf:"bytes,9,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
-	// Unless 0, this is a trial run with that limit on its CPU time. It repeats the previous run, and its only reply is ExecutorDone.
-	ObserveUs uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
-	// For a trial run: the results that the unit is to find in place, as in a folder in which it has run before. The observation
-	// then has only those of them whose presence matters to the unit.
-	EarlierResults []string `protobuf:"bytes,11,rep,name=earlier_results,json=earlierResults,proto3" json:"earlier_results,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -630,20 +625,6 @@ func (x *ExecutorRun) GetRestart() bool {
 func (x *ExecutorRun) GetStdinChecksums() []byte {
 	if x != nil {
 		return x.StdinChecksums
-	}
-	return nil
-}
-
-func (x *ExecutorRun) GetObserveUs() uint64 {
-	if x != nil {
-		return x.ObserveUs
-	}
-	return 0
-}
-
-func (x *ExecutorRun) GetEarlierResults() []string {
-	if x != nil {
-		return x.EarlierResults
 	}
 	return nil
 }
@@ -1174,9 +1155,7 @@ type ExecutorDone struct {
 	// Why the unit fails even if its exit code is a success: it lacks a required output.
 	MissingOutput string `protobuf:"bytes,15,opt,name=missing_output,json=missingOutput,proto3" json:"missing_output,omitempty"`
 	// Encoded jobs.Effects, or empty.
-	Effects string `protobuf:"bytes,16,opt,name=effects,proto3" json:"effects,omitempty"`
-	// An encoded jobs.Observation, from a trial run.
-	Observation   string `protobuf:"bytes,17,opt,name=observation,proto3" json:"observation,omitempty"`
+	Effects       string `protobuf:"bytes,16,opt,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1319,13 +1298,6 @@ func (x *ExecutorDone) GetMissingOutput() string {
 func (x *ExecutorDone) GetEffects() string {
 	if x != nil {
 		return x.Effects
-	}
-	return ""
-}
-
-func (x *ExecutorDone) GetObservation() string {
-	if x != nil {
-		return x.Observation
 	}
 	return ""
 }
@@ -1612,7 +1584,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xed\x02\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xce\x02\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1622,11 +1594,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06inputs\x18\x06 \x03(\v2\x15.grid.v1.ExecutorFileR\x06inputs\x12\x14\n" +
 	"\x05stdin\x18\a \x01(\tR\x05stdin\x12\x18\n" +
 	"\arestart\x18\b \x01(\bR\arestart\x12'\n" +
-	"\x0fstdin_checksums\x18\t \x01(\fR\x0estdinChecksums\x12\x1d\n" +
-	"\n" +
-	"observe_us\x18\n" +
-	" \x01(\x04R\tobserveUs\x12'\n" +
-	"\x0fearlier_results\x18\v \x03(\tR\x0eearlierResults\"T\n" +
+	"\x0fstdin_checksums\x18\t \x01(\fR\x0estdinChecksumsJ\x04\b\n" +
+	"\x10\vJ\x04\b\v\x10\fR\n" +
+	"observe_usR\x0fearlier_results\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
@@ -1660,7 +1630,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xc7\x04\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xb8\x04\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1678,8 +1648,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x17scratch_available_bytes\x18\r \x01(\x03R\x15scratchAvailableBytes\x12\x1a\n" +
 	"\bomission\x18\x0e \x01(\tR\bomission\x12%\n" +
 	"\x0emissing_output\x18\x0f \x01(\tR\rmissingOutput\x12\x18\n" +
-	"\aeffects\x18\x10 \x01(\tR\aeffects\x12 \n" +
-	"\vobservation\x18\x11 \x01(\tR\vobservationJ\x04\b\x12\x10\x13R\tdisturbed\"\xdd\x03\n" +
+	"\aeffects\x18\x10 \x01(\tR\aeffectsJ\x04\b\x11\x10\x12J\x04\b\x12\x10\x13R\vobservationR\tdisturbed\"\xdd\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +

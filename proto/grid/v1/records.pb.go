@@ -440,7 +440,7 @@ type Manifest struct {
 	PrivatePackages bool `protobuf:"varint,37,opt,name=private_packages,json=privatePackages,proto3" json:"private_packages,omitempty"`
 	// Set in a confidential job, whose program blob is an encrypted SecretContents. Feature "confidential".
 	Group *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
-	// The submitter needs no observations, so no unit gets a trial run.
+	// Set in every new native job. Without it, agents of earlier releases repeat some units to record their file lookups.
 	Unobserved bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
 	// Files, folders and globs from which a native program resumes by itself. Feature "restart-files".
 	RestartFiles []string `protobuf:"bytes,40,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
@@ -1696,9 +1696,7 @@ type UnitReport struct {
 	CpuUs  uint64 `protobuf:"varint,4,opt,name=cpu_us,json=cpuUs,proto3" json:"cpu_us,omitempty"`
 	WallUs uint64 `protobuf:"varint,5,opt,name=wall_us,json=wallUs,proto3" json:"wall_us,omitempty"`
 	// From where it went on, and from where that run had, and so on; empty: it began the unit.
-	Lineage []*Origin `protobuf:"bytes,6,rep,name=lineage,proto3" json:"lineage,omitempty"`
-	// An encoded jobs.Observation, encrypted like a failure's text. Absent: the unit was not observed.
-	Observation   []byte `protobuf:"bytes,7,opt,name=observation,proto3" json:"observation,omitempty"`
+	Lineage       []*Origin `protobuf:"bytes,6,rep,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1771,13 +1769,6 @@ func (x *UnitReport) GetWallUs() uint64 {
 func (x *UnitReport) GetLineage() []*Origin {
 	if x != nil {
 		return x.Lineage
-	}
-	return nil
-}
-
-func (x *UnitReport) GetObservation() []byte {
-	if x != nil {
-		return x.Observation
 	}
 	return nil
 }
@@ -2637,7 +2628,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fBundleReport\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12)\n" +
-	"\x05units\x18\x03 \x03(\v2\x13.grid.v1.UnitReportR\x05units\"\xe3\x01\n" +
+	"\x05units\x18\x03 \x03(\v2\x13.grid.v1.UnitReportR\x05units\"\xd4\x01\n" +
 	"\n" +
 	"UnitReport\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x18\n" +
@@ -2645,8 +2636,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\afailure\x18\x03 \x01(\v2\x10.grid.v1.FailureR\afailure\x12\x15\n" +
 	"\x06cpu_us\x18\x04 \x01(\x04R\x05cpuUs\x12\x17\n" +
 	"\awall_us\x18\x05 \x01(\x04R\x06wallUs\x12)\n" +
-	"\alineage\x18\x06 \x03(\v2\x0f.grid.v1.OriginR\alineage\x12 \n" +
-	"\vobservation\x18\a \x01(\fR\vobservation\"9\n" +
+	"\alineage\x18\x06 \x03(\v2\x0f.grid.v1.OriginR\alineageJ\x04\b\a\x10\bR\vobservation\"9\n" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\fR\x04from\x12\x1b\n" +
 	"\tbefore_ms\x18\x02 \x01(\rR\bbeforeMs\"G\n" +

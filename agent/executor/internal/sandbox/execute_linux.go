@@ -34,11 +34,10 @@ type execution struct {
 	// writers are this process's write ends of the output pipes. Holding them until the command exits saves a wakeup.
 	writers [2]int32
 	kills   *killWatcher
-	trial   *trial // nil unless this is a trial run
 }
 
 // execute runs the command once. Afterwards no process of the unit is left.
-func (u *unit) execute() (err error) {
+func (u *unit) execute() error {
 	e := &execution{unit: u, writers: [2]int32{-1, -1}, kills: newKillWatcher()}
 	defer e.kills.close()
 	for i := range e.watched {
@@ -46,15 +45,10 @@ func (u *unit) execute() (err error) {
 	}
 	e.watched[watchAgent].Fd = int32(unix.Stdin)
 	defer closeAll(&e.writers[0], &e.writers[1], &e.watched[watchStdout].Fd, &e.watched[watchStderr].Fd, &e.watched[watchExit].Fd)
-	start := e.start
-	if u.isTrial() {
-		start = e.startTrial
-		defer func() { e.finishTrial(err != nil) }()
-	}
-	if err := start(); err != nil || e.pid == 0 {
+	if err := e.start(); err != nil || e.pid == 0 {
 		return err
 	}
-	err = e.supervise()
+	err := e.supervise()
 	e.checkKills() // before this process kills the rest
 	if err := errors.Join(err, e.killAll(unix.Kill)); err != nil {
 		return err
@@ -130,9 +124,6 @@ func (e *execution) supervise() error {
 		} else if e.restart != nil {
 			timeout = min(timeout, e.restart.watcher.UntilDue()+time.Millisecond)
 		}
-		if e.trial != nil {
-			timeout = min(timeout, trialInterval)
-		}
 		if _, err := e.poll(timeout); err != nil {
 			return err
 		}
@@ -142,7 +133,6 @@ func (e *execution) supervise() error {
 		if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 			return err
 		}
-		e.checkTrial()
 		if err := errors.Join(limits.check(), e.watchRestartFiles()); err != nil {
 			return err
 		}

@@ -86,24 +86,17 @@ func filterProgram() []bpf.Instruction {
 	return append(program, allow...)
 }
 
-func assemble(program []bpf.Instruction) (*unix.SockFprog, error) {
-	raw, err := bpf.Assemble(program)
+// installFilter installs the seccomp filter on the calling thread.
+func installFilter() error {
+	raw, err := bpf.Assemble(filterProgram())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	filter := make([]unix.SockFilter, len(raw))
 	for i, r := range raw {
 		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
 	}
-	return &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}, nil
-}
-
-// installFilter installs the seccomp filter on the calling thread.
-func installFilter() error {
-	program, err := assemble(filterProgram())
-	if err != nil {
-		return err
-	}
+	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	//nolint:gosec // the system call takes a pointer
 	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(program))); errno != 0 {
 		return fmt.Errorf("install the seccomp filter: %w", errno)

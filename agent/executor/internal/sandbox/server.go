@@ -29,8 +29,6 @@ type server struct {
 	buf         []byte
 	reported    time.Duration // CPU time in replies so far
 	warning     error         // the failures of setUp that do not keep units from running
-
-	previousEnding ending // of the last run
 }
 
 // paths are the files and folders of a sandbox, as the server sees them.

@@ -3,7 +3,6 @@
 package sandbox
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -25,25 +24,14 @@ type unit struct {
 
 	spaceAtStart int64         // bytes of the disk that were available to the unit
 	stdoutBytes  int64         // since the command started
-	stdoutLines  int           // likewise
 	content      jobs.Digest   // of the checkpoint folder when the command started
 	stopping     bool          // StopFile exists: the agent waits for a checkpoint
 	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
 	savedCPU     time.Duration // of this run, at that checkpoint
 	killed       []string      // the programs of the background processes that did not end in time
 	progress     restartProgress
-	restart      *restartRun // nil without restart files, and in a trial run
+	restart      *restartRun // nil without restart files
 }
-
-// ending describes how far a command got. Unlike the output itself, it rarely depends on the time or on random numbers.
-type ending struct {
-	exitCode    uint32
-	stdoutLines int
-}
-
-func (u *unit) ending() ending { return ending{u.done.GetExitCode(), u.stdoutLines} }
-
-func (u *unit) isTrial() bool { return u.request.GetObserveUs() > 0 }
 
 // asksForRestart reports whether the command, which has exited, has saved a checkpoint and is to be started again.
 func (u *unit) asksForRestart() bool {
@@ -70,14 +58,13 @@ func (u *unit) run() error {
 		return err
 	}
 	run := u.runToEnd
-	if len(u.load.GetSandbox().GetRestartFiles()) > 0 && !u.isTrial() {
+	if len(u.load.GetSandbox().GetRestartFiles()) > 0 {
 		run = u.runWithRestartFiles
 	}
 	if err := run(); err != nil {
 		return err
 	}
-	u.previousEnding = u.ending()
-	if !u.isTrial() && u.done.GetUnfit() == "" {
+	if u.done.GetUnfit() == "" {
 		if err := u.sendResults(); err != nil {
 			return err
 		}
@@ -100,7 +87,7 @@ func (u *unit) runToEnd() error {
 		if err := u.workspace.mount(); err != nil {
 			return err
 		}
-		u.stdoutBytes, u.stdoutLines = 0, 0
+		u.stdoutBytes = 0
 		if err := u.execute(); err != nil {
 			return err
 		}
@@ -149,15 +136,10 @@ func (u *unit) sendStdout(b []byte) error {
 		u.fail(exitFailure(fmt.Errorf("wrote more than %s to standard output; write large results to a file", formatBytes(limit))))
 	}
 	u.stdoutBytes += int64(len(b))
-	u.stdoutLines += bytes.Count(b, []byte{'\n'})
 	return u.sendOutput(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
 }
 
-// sendOutput discards the output of a trial run.
 func (u *unit) sendOutput(reply *gridv1.ExecutorReply) error {
-	if u.isTrial() {
-		return nil
-	}
 	if r := u.restart; r != nil {
 		if err := errors.Join(r.stdout.append(reply.GetStdout()), r.stderr.append(reply.GetStderr())); err != nil {
 			return err

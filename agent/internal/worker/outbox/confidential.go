@@ -13,7 +13,7 @@ func (o *Outbox) reportedText(s *Shard, text string) string {
 	return o.ProtectText(s, s.limitFailureText(text))
 }
 
-// ProtectText encrypts a failure message or an observation if the shard's job is confidential. Stewards must be able to read the
+// ProtectText encrypts a failure message if the shard's job is confidential. Stewards must be able to read the
 // marks of a quiet exit and a stop, which have nothing of the job's data.
 func (o *Outbox) ProtectText(s *Shard, text string) string {
 	if text == "" || text == ledger.QuietExitText || text == ledger.StoppedText || !s.Job.Manifest.IsEncrypted() {

@@ -134,7 +134,7 @@ func (o *Outbox) Add(s *Shard, b *lease.Bundle, r Result, now time.Time) {
 		p = &part{shard: s, bundle: b, openedAt: now}
 		o.open[b] = p
 	}
-	r.Report.Failure.Text, r.Report.Observation = o.reportedText(s, r.Report.Failure.Text), o.ProtectText(s, r.Report.Observation)
+	r.Report.Failure.Text = o.reportedText(s, r.Report.Failure.Text)
 	p.add(r)
 	o.backlog += r.Outcome.Size()
 	if s.closed {

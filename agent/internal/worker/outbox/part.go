@@ -78,7 +78,7 @@ func (p *part) add(r Result) {
 	}
 	p.results = append(p.results, r)
 	p.bytes += r.Outcome.Size()
-	p.reportBytes += unitBytes + len(r.Report.Failure.Text) + len(r.Report.Observation) + len(r.Report.Lineage)*originBytes
+	p.reportBytes += unitBytes + len(r.Report.Failure.Text) + len(r.Report.Lineage)*originBytes
 }
 
 func (p *part) sort() {

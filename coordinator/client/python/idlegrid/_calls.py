@@ -41,7 +41,6 @@ class Function:
     secrets: list[Secret]  # of all its calls
     folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
-    has_whole_folder: bool = False  # Its calls need no trial runs.
     other_files: list[str] | None = None  # that go with the folder; None if that is not sent
     notices: list[Notice] = field(default_factory=list)  # about the values and arguments that its calls get or lack
     failures: Failures = field(default_factory=Failures)

@@ -95,7 +95,7 @@ class Preparer:
             attachments=(*stored.attachments, *inputs, *modules, state,
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
             folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key),
-            has_whole_folder=others.is_whole, other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
+            other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress, self._notify),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed), unused_attributes=attributes.unused,

@@ -16,7 +16,7 @@ from ._files import OUTSIDE_FOLDER, Attachment
 from ._flush import flush
 from ._jobfolder import Changes
 from ._named import NamedMap
-from ._notice import Notice, Notify, evidence, warning
+from ._notice import Notice, evidence
 from ._progress import listing
 from ._server import Event, Server
 from ._windows import when_unlocked
@@ -35,8 +35,8 @@ FindInput = Callable[[str], Attachment | None]
 class Returned:
     """Delivers the files of an executor's units. Only the scheduler's thread uses it."""
 
-    def __init__(self, server: Server, notify: Notify, trusted: bool, replace: bool) -> None:
-        self._server, self._notify, self._trusted, self._replace = server, notify, trusted, replace
+    def __init__(self, server: Server, trusted: bool, replace: bool) -> None:
+        self._server, self._trusted, self._replace = server, trusted, replace
         self._delivered_at: dict[str, float] = {}  # on the monotonic clock
         self._kept = Path(".idlegrid", "_kept", f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}")
         self._count = 0
@@ -56,11 +56,10 @@ class Returned:
         self._withhold(changes.files, project, dict.fromkeys(names := _names_in(changes), ""), flush_now=False)
         return str(self._kept / str(self._count)) if names else ""
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput,
-                rewritten: list[str]) -> tuple[list[str], list[Notice]]:
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput) -> tuple[list[str], list[Notice]]:
         """Copy a unit's files into the project's folder. Return their names, and the evidence that the folder is not as after a run here.
 
-        submitted is the time of its first call, and rewritten is the result of Unsent.rewritten.
+        submitted is the time of its first call.
         """
         self._count += 1
         names = _names_in(changes)
@@ -74,12 +73,9 @@ class Returned:
             return [], found
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted,
-                                  rewritten=rewritten, now=flush_now)
+        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted, now=flush_now)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         found += self._withhold(changes.files, project, refused, flush_now)
-        if text := answer.get("warning"):
-            self._notify(warning(text, "if calls read, append to or skip existing files, add your versions to inputs=", topic="overwritten"))
         if backups := answer.get("backups"):
             found.append(evidence("harmless", f"the old versions of replaced files are kept for a week in {backups}"))
         # gridctl skips a database that was only opened.

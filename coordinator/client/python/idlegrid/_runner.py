@@ -154,7 +154,6 @@ def run_unit(unit: Path, positions: int) -> None:
     workspace, start_folder = Workspace(unit), Path.cwd()
     (start_folder / CHANGES).mkdir()
     capture = Capture(start_folder / PRINTING)
-    workspace.observe(True)  # This discards the lookups in the unit's own folder.
     _unpack_packages()
     sys.path.insert(0, str(workspace.folder))
     functions, partial = Functions(workspace, capture), start_folder / "results.partial"
@@ -165,7 +164,6 @@ def run_unit(unit: Path, positions: int) -> None:
             if not workspace.place(files):
                 break
             os.chdir(workspace.folder)
-            workspace.observe(True)
             started = time.monotonic()
             try:
                 capture.set_format(text_format)
@@ -177,7 +175,6 @@ def run_unit(unit: Path, positions: int) -> None:
                     started = time.monotonic()
                 outcome = encode_result(function(*args, **kwargs), own_modules, trusted)
             except BaseException as error:
-                workspace.observe(False)  # A traceback looks for source files.
                 outcome = encode_exception(error, format_traceback(error), own_modules, trusted)
             if first_started is None:
                 first_started = started

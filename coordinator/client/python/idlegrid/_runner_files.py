@@ -20,8 +20,6 @@ MAX_BYTES = 1000 << 20
 MAX_NAME_BYTES = 1000
 # SQLite creates and deletes these files by itself.
 SQLITE_ENDINGS = ("-wal", "-shm", "-journal")
-# Looking up this path, followed by a folder, lets the sandbox observe that folder as the project. The path alone suspends that.
-PROJECT_MARK = "/run/grid/project"
 # In a job's folder, the name of a file or value is its key with this suffix.
 KEY_SUFFIX = ".attached"
 
@@ -39,13 +37,6 @@ class Workspace:
         self._folders: set[Path] = set()  # that were placed
         self._latest: dict[int, FileList] = {}
         self._next_measurement = 0.0
-        self._is_observed = False
-
-    def observe(self, wanted: bool) -> None:
-        """Let the sandbox observe how calls use the folder, or keep the runner's own use of it out of the observation."""
-        if wanted != self._is_observed:
-            self._is_observed = wanted
-            os.access(PROJECT_MARK + self.folder.as_posix() * wanted, os.F_OK)
 
     def find(self, key: str) -> Path:
         own, shared = (folder / (key + KEY_SUFFIX) for folder in self._sources)
@@ -59,7 +50,6 @@ class Workspace:
                 continue
             self._latest[position] = files
             for text, (key, is_executable) in files.items():
-                self.observe(False)
                 name = Path(text)
                 if not key:
                     (self.folder / name).mkdir(parents=True, exist_ok=True)
@@ -130,7 +120,6 @@ class Workspace:
         return filter(self._has_changed, self._entries())
 
     def _entries(self) -> Iterator[Path]:
-        self.observe(False)
         for folder, subfolders, files in os.walk(self.folder):
             subfolders[:] = [name for name in subfolders if name != "__pycache__"]
             relative = Path(folder).relative_to(self.folder)

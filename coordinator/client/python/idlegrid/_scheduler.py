@@ -70,7 +70,7 @@ class Scheduler:
         self._risks = risks
         self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
-        self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
+        self._returned = Returned(server, policy.trusted, policy.replace_files)
         self._timing, self._sleep = TimingNotes(progress), SleepNotes(progress.note, policy.max_units is not None)
         self.feeders = Feeders()
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
@@ -301,8 +301,6 @@ class Scheduler:
         return 0
 
     def _submit(self, units: list[Unit], named: NamedMap | None, is_unattended: bool) -> None:
-        unobserved = self._unsent.need_trials(unit.calls[0].function for unit in units)
-        units.sort(key=lambda unit: unit.calls[0].function not in unobserved)  # The first unit is sure to get a trial run.
         # The name of a confidential job is public.
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
@@ -330,7 +328,7 @@ class Scheduler:
         except GridError as error:
             return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, accept_risks=CHECKED_FILES + self._risks.accepted,
-                    cancel_on_exit=named is None, unobserved=not unobserved)
+                    cancel_on_exit=named is None)
 
     def _refuse_risky_calls(self, job: Job) -> bool:
         """Fail the calls whose code needs something that is not sent, and report whether there are any."""
@@ -453,7 +451,7 @@ class Scheduler:
         stderr, outcomes = read_output(folder / "stderr") if results else "", results.outcomes if results else []
         # A resumed map gets results again whose files are here already. A named map keeps the results of cancelled calls too.
         is_needed = any(not call.future.done() or job.named and call.future.cancelled() for call in unit.calls[:len(outcomes) or None])
-        review = self._unsent.review(unit.calls, event.get("observation", "") * is_needed, folder / "out" / CHANGED_FILES, stderr, outcomes)
+        review = self._unsent.review(unit.calls, folder / "out" / CHANGED_FILES, stderr, outcomes)
         if results is None:
             _isolate_failure(unit, folder, failure, event.get("stopped", False))
             self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
@@ -505,8 +503,7 @@ class Scheduler:
             if kept := self._returned.keep(changes, function.folder):
                 risk.args = (f"{risk}\nhint: the files that the calls wrote are in {kept}",)
         else:
-            rewritten = self._unsent.rewritten(function)
-            delivered, found = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name), rewritten)
+            delivered, found = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name))
             self._unsent.files_arrived(delivered)
             risk = self._risks.judge(found, consequence)
         if risk and named and not self._local:

@@ -5,7 +5,6 @@ import functools
 import json
 import os
 import posixpath
-import re
 import threading
 import weakref
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
@@ -17,12 +16,11 @@ from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
 from ._errors import GridError, RiskError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
-from ._notice import Notice, evidence, warning
+from ._notice import Notice, evidence
 from ._risks import Risks
 from ._scripts import Script
 from ._server import Server
 from ._spelling import find_windows_paths
-from ._trials import Trials
 
 MAX_ADVISED = 20  # the values in a repair
 
@@ -36,13 +34,11 @@ class _Work:
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
     offered: Collection[str] = ()  # the files that send_folder=True would add
-    trials: Trials = field(default_factory=Trials)
     is_checked: bool = False  # The next two fields are up to date.
     lacks: list[Notice] = field(default_factory=list)
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
-    # Only the scheduler's thread uses the fields below.
+    # Only the scheduler's thread uses the field below.
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
-    rewritten: set[str] = field(default_factory=set)  # files that a unit has looked for in vain, and then returned
 
     def size(self) -> int:
         return len(self.shared) + len(self.per_call) + len(self.scripts)
@@ -63,7 +59,6 @@ class Unsent:
         self._lock, self._searching = threading.Lock(), threading.Lock()
         self._work: dict[Hashable, _Work] = {}  # by folder, function and the versions of its scripts
         self._work_of: weakref.WeakKeyDictionary[Function, _Work] = weakref.WeakKeyDictionary()
-        self._warned: set[tuple[str, str]] = set()  # see _warn_of_observed
 
     def add(self, function: Function, calls: list[Call], scripts: Collection[Script], offered: Collection[str]) -> None:
         own = {attachment for call in calls for attachment in call.arguments.attachments}
@@ -74,7 +69,6 @@ class Unsent:
             work.shared.update(file_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(file_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
-            work.trials.add_calls(calls)
             work.is_checked &= work.size() == before
 
     def files_arrived(self, names: list[str]) -> None:
@@ -96,70 +90,30 @@ class Unsent:
         with self._lock:
             self._work = {key: work for key, work in self._work.items() if work is not self._work_of[function]}
 
-    def need_trials(self, functions: Iterable[Function]) -> set[Function]:
-        """Return the functions that are in their first round, or that no trial run has observed yet, unless they have the whole folder.
-
-        A function is observed a second time if a file that it looked for has appeared since, such as one that its earlier calls wrote.
-        """
-        with self._lock:
-            trials_of = {function: self._work_of[function].trials for function in functions if not function.has_whole_folder}
-        for trials in {trials for function, trials in trials_of.items() if function not in trials.first_round}:
-            if not trials.is_repeated and self._has_new_files(trials):
-                trials.reviews, trials.is_repeated = [], True
-        return {function for function, trials in trials_of.items() if not trials.reviews or function in trials.first_round}
-
-    def _has_new_files(self, trials: Trials) -> bool:
-        answers = (self._server.ask_about("review", unit) for unit in trials.reviews if unit["observation"] != "{}")
-        try:
-            return any(missing["name"] not in trials.found for answer in answers for missing in answer.get("observed", ()))
-        except (OSError, GridError):  # The review of the next trial run reports a lasting error.
-            return True
-
-    def review(self, calls: list[Call], observation: str, written: Path, stderr: str, outcomes: list[bytes]) -> Review:
-        """Warn about the files that a trial run looked for, and return what else is known of those that a unit lacked.
+    def review(self, calls: list[Call], written: Path, stderr: str, outcomes: list[bytes]) -> Review:
+        """Return what is known of the files that a unit lacked.
 
         written is the folder with the unit's returned files, which are not delivered yet. A unit that has failed has no outcomes.
         """
         function, work = calls[0].function, self._work_of[calls[0].function]
         mentioned = [missing for missing in work.mentioned if outcomes and missing["name"] not in work.outputs]
-        if not observation and not mentioned and not stderr:
+        if not mentioned and not stderr:
             return Review([])
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
-            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
-            answer = self._server.ask_about("review", unit | {"stderr": stderr})
+            answer = self._server.ask_about("review", {"dir": str(function.folder), "written": names, "mentioned": mentioned, "stderr": stderr})
         except (OSError, GridError) as error:
             return Review([evidence("unknown", f"cannot check which files the calls lacked: {error}")])
-        has_results = any(data.startswith(b"R") for data in outcomes)  # A call that raised may not have reached its files.
-        if observation and has_results:
-            with self._lock:
-                work.trials.add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
-        work.rewritten.update(answer.get("rewritten", ()))
         work.outputs.update({missing["name"] for missing in mentioned} - {missing["name"] for missing in answer.get("mentioned", ())})
-        self._warn_of_observed(function, answer.get("observed", ()))
         if reported := answer.get("reported", ()):
             sent = file_names(file for call in calls for file in (*call.function.attachments, *call.arguments.attachments))
             had = {path for name in (*names, *function.folder_names, *sent) for path in (Path(name), *Path(name).parents)}
             had.update(map(Path, function.references.sources))  # A warning or traceback starts with the path of the script.
             reported = [missing for missing in reported if Path(missing["name"]) not in had]
-        unsettled = {missing["name"] for missing in answer.get("unsettled", ()) if has_results}
+        if not any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
+            mentioned = []
         describe = functools.partial(evidence_of, is_public=self._is_public, offered=work.offered)
-        return Review(describe(map(_lack_of, reported)), lambda: describe(_lack_of(m) for m in mentioned if m["name"] in unsettled - work.outputs))
-
-    def rewritten(self, function: Function) -> list[str]:
-        """Return some files that a function's calls have looked for in vain and then returned."""
-        return sorted(self._work_of[function].rewritten)[:20]
-
-    def _warn_of_observed(self, function: Function, observed: Iterable[dict[str, str]]) -> None:
-        """Each call may look for a file of its own, so a function gets one warning for each extension."""
-        lacks = {_lack_of(m): (function.name, re.sub("[0-9]", "", Path(m["name"]).suffix)) for m in observed}
-        if fresh := [lack for lack, cause in lacks.items() if cause not in self._warned]:
-            self._warned.update(lacks.values())
-            lines = ["calls lack the following on the PCs, so their results may differ from a run here:"]
-            lines += [f"  {lack.reason}: {_advice(lack)}" for lack in fresh]
-            hints = ["if other calls lack similar files, give inputs= a folder or a glob",
-                     *_general_hints(fresh, self._is_public, self._work_of[function].offered)]
-            self._risks.notify(warning("\n".join(lines), "\n".join(hints)))
+        return Review(describe(map(_lack_of, reported)), lambda: describe(_lack_of(m) for m in mentioned if m["name"] not in work.outputs))
 
     def _search(self, work: _Work) -> list[Notice]:
         with self._lock:
@@ -191,7 +145,6 @@ def _lack_of(missing: dict[str, str]) -> Lack:
         "attribute": Lack(name, reason, "files keep only their contents and executable bit; pass other attributes as arguments"),
         "spelling": Lack(name, reason, USE_SLASHES),
         "folder": Lack(name, reason, "create the folder in the function, with os.makedirs(..., exist_ok=True)"),
-        "private": Lack(name, reason, "a PC can report any name, so put a hidden file or a credential into inputs= only if calls do read it"),
     }.get(missing["kind"], Lack(name, reason, "inputs", "" if "covers_password" in missing else name))._replace(topic=missing.get("topic", ""))
 
 

@@ -56,7 +56,7 @@ type Hooks struct {
 	Backups *undo.Backups
 	// Written remembers which files gridctl has written. The zero value remembers none.
 	Written results.Written
-	// Adviser reports the files that trial runs lacked, and words the remedies. Without it, no missing file is found. Review is that of
+	// Adviser words the remedies for the files that units lacked. Without it, no missing file is found. Review is that of
 	// a job.yaml that was just read. Without it, the job's review comes from Written.
 	Adviser *draft.Adviser
 	Review  *unsent.Review
@@ -94,7 +94,6 @@ type Report struct {
 
 	Notices      results.Notices
 	Notes        []notice.Notice   // about the units, without their risks
-	Lacking      *unsent.Lacking   // nil if the job's folder is not known
 	FailureTail  []byte            // the end of the standard error of the first failed unit
 	Verification *job.Verification // nil if none has ended
 	Exported
@@ -286,7 +285,6 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 	if continues {
 		err = d.reviewer.addSaved(folder)
 	}
-	d.reviewer.finishUnits(d.Complete())
 	return cmp.Or(err, d.reviewer.readErr)
 }
 

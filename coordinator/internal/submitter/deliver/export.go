@@ -82,14 +82,11 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
 		options.Submitted = time.Time{}
 	}
-	review := &unsent.Review{Dir: "."}
+	review := new(unsent.Review)
 	if d.reviewer != nil {
 		review = d.reviewer.review
 	}
 	options.Marks, options.Folders = review.Marks, review.Folders
-	if results.Resolved(review.Dir) == results.Resolved(o.Collect) { // A direct run would not see the files of another folder either.
-		options.Rewritten = review.Rewritten()
-	}
 	if d.needsSync() {
 		options.Flush = d.hooks.Flush.Files
 	}

@@ -11,7 +11,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
-	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -19,20 +18,17 @@ import (
 
 const combineSubject = "the combine step"
 
-// reviewer passes results to the job's review, and reports each file that the units lack once.
+// reviewer passes results to the job's review, and collects the files that the units report as missing.
 type reviewer struct {
-	notify func(unsent.Missing)
-
 	mu       sync.Mutex // guards the fields below
 	review   *unsent.Review
-	lacking  unsent.Lacking
 	reported map[complaint]unsent.Missing // the first of each kind; see addStderr
 	readErr  error                        // of a unit's standard error
 }
 
 // newReviewer returns nil if the job was not read from a folder of this user.
 func newReviewer(label results.Job, h Hooks, acceptRisks []string) *reviewer {
-	r, saved := &reviewer{notify: h.Adviser.WarnOfObserved, review: h.Review, reported: map[complaint]unsent.Missing{}}, new(unsent.Review)
+	r, saved := &reviewer{review: h.Review, reported: map[complaint]unsent.Missing{}}, new(unsent.Review)
 	switch isSaved := h.Written.LoadReview(label.ID, saved); {
 	case h.Adviser == nil || !isSaved && r.review == nil:
 		return nil
@@ -51,42 +47,34 @@ func (d *delivery) reviewed(sink collect.Sink) collect.Sink {
 		return sink
 	}
 	return collect.Tee{Sink: sink, Storing: func(unit uint64, r *results.Result) {
-		d.reviewer.add(fmt.Sprint("unit ", unit), r)
+		d.reviewer.add(r)
 		stderr, err := r.Data().Stderr.Bytes()
 		d.reviewer.addStderr(fmt.Sprint("unit ", unit), r.Status, stderr, err)
-		// The folder does not keep observations, and a later download skips the units that it has. Few units are observed.
-		if r.Observation != "" && !d.description.Label.Local {
-			d.saveReview()
-		}
 	}}
 }
 
-// finishReview completes the report, and saves the review for a later download.
+// finishReview prepares the adviser for the hints about failures, and saves the review for a later download.
 func (d *delivery) finishReview() {
+	review := d.reviewer.review
 	if d.Stage > Filling {
-		d.Lacking = d.reviewer.finish(d.Report)
+		d.hooks.Adviser.Consider(review, d.hasUnit(ledger.Accepted))
 	}
-	if !d.options.Temporary || !d.Complete() {
-		d.saveReview()
+	if d.options.Temporary && d.Complete() {
+		return
 	}
-}
-
-func (d *delivery) saveReview() {
-	d.reviewer.mu.Lock()
-	defer d.reviewer.mu.Unlock()
-	if err := d.hooks.Written.SaveReview(d.description.Label.ID, d.reviewer.review); err != nil && d.hooks.Notify != nil {
+	if err := d.hooks.Written.SaveReview(d.description.Label.ID, review); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))
 	}
 }
 
-func (r *reviewer) add(subject string, result *results.Result) {
-	var files []string
-	for _, f := range result.Data().Files {
-		files = append(files, f.Path)
-	}
+func (d *delivery) hasUnit(status ledger.Status) bool {
+	return d.Rows.Any(func(row results.Row) bool { return row.Status == status })
+}
+
+func (r *reviewer) add(result *results.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report(r.review.Add(subject, result.Observation, files))
+	r.review.Add(result.Paths())
 }
 
 // complaint is a kind of message about a missing file.
@@ -119,7 +107,7 @@ func (r *reviewer) addSaved(sink *collect.Folder) error {
 		return err
 	}
 	names, err := folder.FileNames()
-	r.review.Add("", "", names)
+	r.review.Add(names)
 	for row := range folder.Rows().All() {
 		stderr, err := folder.Stderr(row.Unit)
 		r.addStderr(fmt.Sprint("unit ", row.Unit), row.Status, stderr, err)
@@ -156,69 +144,14 @@ func (d *delivery) inputRoles(ctx context.Context) func() map[string]manifest.Ro
 	})
 }
 
-func (r *reviewer) report(found []unsent.Missing) {
-	for _, m := range found {
-		if !r.isReported(m) {
-			r.lacking.Observed = append(r.lacking.Observed, m)
-			r.notify(m)
-		}
+// unsettledMentions returns the files that scripts mention, once no further result can show that they are outputs.
+func (d *delivery) unsettledMentions() []unsent.Missing {
+	if !d.hasUnit(ledger.Accepted) || d.hasUnit(ledger.Open) {
+		return nil
 	}
-}
-
-func (r *reviewer) isReported(m unsent.Missing) bool {
-	return slices.ContainsFunc(r.lacking.Observed, func(earlier unsent.Missing) bool { return earlier.Name == m.Name })
-}
-
-// finishUnits compares all observations with the folder again. That includes those of an earlier download, so it must happen before
-// the results are collected into the folder.
-func (r *reviewer) finishUnits(hasAll bool) {
-	delete(r.review.Observations, combineSubject)
-	found, complete := r.review.Observed(hasAll)
-	r.lacking.ObservedUnits = complete
-	r.report(found)
-}
-
-// finish returns what the units lacked. The mentions count once no further result can show that they are outputs.
-func (r *reviewer) finish(report *Report) *unsent.Lacking {
-	allObserved := r.lacking.ObservedUnits >= report.Rows.Len()
-	if c := report.Combined; c != nil {
-		r.add(combineSubject, c.Result)
-		o, ok := jobs.DecodeObservation(c.Observation)
-		allObserved = allObserved && ok && !o.Partial
+	review := d.reviewer.review
+	if d.Combined == nil || d.Combined.Failure.Failed() {
+		return slices.DeleteFunc(slices.Clone(review.Mentioned), review.IsOfCombine)
 	}
-	has := func(status ledger.Status) bool {
-		return report.Rows.Any(func(row results.Row) bool { return row.Status == status })
-	}
-	if has(ledger.Accepted) && !has(ledger.Open) {
-		if r.lacking.Mentioned, r.lacking.Similar = r.review.Unsettled(allObserved, r.lacking.Observed...), nil; !allObserved {
-			r.lacking.Similar = slices.DeleteFunc(r.review.FilesOfOtherUnits(), r.isReported)
-		}
-	} else if !has(ledger.Accepted) {
-		r.lacking.Untested = slices.DeleteFunc(slices.Clone(r.review.Mentioned), r.isReported)
-	}
-	if report.Combined == nil || report.Combined.Failure.Failed() {
-		r.lacking.Mentioned = slices.DeleteFunc(r.lacking.Mentioned, r.review.IsOfCombine)
-	}
-	r.lacking.Offered = r.review.Offered
-	return &r.lacking
-}
-
-// ObservedUnits counts the downloaded units of a job that trial runs observed to their end. Only the submitter's computer knows that.
-func ObservedUnits(written results.Written, job jobs.Digest) (units uint64, isKnown bool) {
-	var review unsent.Review
-	if !written.LoadReview(job, &review) {
-		return 0, false
-	}
-	delete(review.Observations, combineSubject)
-	_, units = review.Observed(false)
-	return units, true
-}
-
-// ReviewUnit returns what a unit lacked that ran by itself.
-func ReviewUnit(review *unsent.Review, unit uint64, result *results.Result, onMissing func(unsent.Missing)) *unsent.Lacking {
-	r, rows := &reviewer{notify: onMissing, review: review}, results.NewRows(1)
-	r.add(fmt.Sprint("unit ", unit), result)
-	r.finishUnits(false)
-	rows.Set(results.Row{Status: result.Status})
-	return r.finish(&Report{Result: collect.Result{Rows: rows}})
+	return review.Mentioned
 }

@@ -83,10 +83,10 @@ func (d *delivery) missingFiles(ctx context.Context, withMentions bool) []notice
 		return nil
 	}
 	missing := d.reviewer.reportedMissing(d.inputRoles(ctx))
-	if d.Lacking = d.reviewer.finish(d.Report); withMentions {
-		missing = append(missing, d.Lacking.Mentioned...)
+	if withMentions {
+		missing = append(missing, d.unsettledMentions()...)
 	}
-	d.hooks.Adviser.Offered = d.Lacking.Offered
+	d.hooks.Adviser.Offered = d.reviewer.review.Offered
 	return d.hooks.Adviser.RisksOf("the units did not have", missing, d.accepted())
 }
 
@@ -102,6 +102,7 @@ func (d *delivery) reviewCombined(ctx context.Context) error {
 			found = append(found, w.Notice)
 		}
 		if d.reviewer != nil {
+			d.reviewer.add(d.Combined.Result)
 			d.reviewer.addStderr(combineSubject, d.Combined.Status, stderr, nil)
 		}
 		d.Notes = append(d.Notes, withoutRisks(found)...)

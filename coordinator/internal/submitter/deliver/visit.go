@@ -9,7 +9,7 @@ import (
 )
 
 // Visit passes each finished unit to Hooks.OnUnit, and stores nothing. A risk that is not accepted gives a *risk.Error at the
-// end. Of the report, only Result, Notices, Notes and Lacking are set.
+// end. Of the report, only Result, Notices and Notes are set.
 func Visit(ctx context.Context, source Source, until collect.Until, acceptRisks []string, h Hooks) (_ *Report, err error) {
 	d := &delivery{Report: &Report{Stage: Filling}, source: source, description: source.Describe(), options: Options{AcceptRisks: acceptRisks}, hooks: h}
 	finish := d.preventMail(ctx)
@@ -29,9 +29,7 @@ func Visit(ctx context.Context, source Source, until collect.Until, acceptRisks 
 	if d.Result, err = source.Fill(ctx, d.reviewed(visitor), collect.Options{Until: until, Notify: h.Notify}); err != nil {
 		return d.Report, err
 	}
-	if d.Stage = Finished; d.reviewer != nil {
-		d.reviewer.finishUnits(d.Complete())
-	}
+	d.Stage = Finished
 	d.superseded = supersededRisk(visitor.Superseded(d.Rows))
 	return d.Report, d.reviewUnits(ctx)
 }

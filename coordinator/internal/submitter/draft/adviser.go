@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -50,15 +49,10 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here (make can use -B instead)",
-	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
 	unsent.Folder:    "create the folder in your script (mkdir -p), or list it under folders in a job.yaml",
-	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml ` +
-		"(if it only writes the file or needs its name, change nothing)",
 }
 
 const (
-	// maxObserved bounds the warnings about files that observed units lacked.
-	maxObserved = 8
 	// maxRemedies bounds the names in a hint. A list of commands may mention thousands.
 	maxRemedies  = 100
 	nameEachFile = "name each file that they read as an input"
@@ -73,8 +67,7 @@ type Adviser struct {
 
 	notify   func(notice.Notice)
 	advised  []unsent.Missing // the missing things whose remedy has been printed
-	untested []unsent.Missing // see unsent.Lacking
-	observed int              // the calls of WarnOfObserved
+	untested []unsent.Missing // see Consider
 }
 
 // NewAdviser returns an adviser for a job whose draft is not at hand. notify must ignore empty notices.
@@ -104,30 +97,12 @@ func unaccepted(missing []unsent.Missing, accepted risk.Accepted) (open []unsent
 	return open
 }
 
-// WarnOfObserved reports a file that an observed unit lacked.
-func (a *Adviser) WarnOfObserved(m unsent.Missing) {
-	if a.observed++; a.observed <= maxObserved {
-		a.notify(notice.Warningf("%s", m.Reason))
-	}
-}
-
-// WarnOfLacking reports the rest of what the trial runs lacked, and how to send it. l may be nil.
-func (a *Adviser) WarnOfLacking(l *unsent.Lacking) {
-	if l == nil {
-		return
-	}
-	a.untested, a.Offered = l.Untested, l.Offered
-	if more := len(l.Observed) - maxObserved; more > 0 {
-		a.notify(notice.Warningf("the units lacked %s", program.Count(more, "further file")))
-	}
-	a.notify(notice.Warningf("%s", describeMissing("the units did not have ", l.Similar)))
-	missing := slices.Concat(l.Observed, l.Similar)
-	if slices.ContainsFunc(missing, func(m unsent.Missing) bool { return m.Kind == unsent.File }) {
-		missing = append(missing, l.Untested...)
-	}
-	if slices.ContainsFunc(missing, func(m unsent.Missing) bool { return !a.isAdvised(m) }) {
-		a.advised = append(a.advised, missing...)
-		a.notify(notice.Hintf("%s", a.remedies(missing)))
+// Consider takes what FailureHint needs from a job's review. If no unit has succeeded, the hint also names the files that the scripts
+// mention, because the units may need them once they get further.
+func (a *Adviser) Consider(review *unsent.Review, hasSucceeded bool) {
+	a.Offered = review.Offered
+	if !hasSucceeded {
+		a.untested = review.Mentioned
 	}
 }
 

@@ -11,9 +11,6 @@
 //
 // The remedies for missing files and failed units differ between a job.yaml and a Line. Form has them, and Adviser reports them.
 //
-// A job whose units have the whole folder gets no trial runs; see Draft.hasWholeFolder. That never applies if the folder ignores the case of
-// names, as on Windows and macOS, because only a trial run finds a computed path that fails on Linux.
-//
 // # Private data
 //
 // Package sent decides which files and values look private. They leave only if their Origin is Named, if Options.Accepted covers them, or

@@ -33,10 +33,8 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 			j.Ignored = append(j.Ignored, output)
 		}
 	}
-	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(d.name), s.Stdin)}
-	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
-	review.Offered, review.SentFolders = d.others.Unsent, sentFolders(s)
-	review.StdinBlocks, review.Marks, review.Folders = s.StdinBlocks(), marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
+	review := &unsent.Review{Offered: d.others.Unsent, SentFolders: sentFolders(s)}
+	review.Marks, review.Folders = marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
 	}

@@ -237,7 +237,6 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 func (d *Draft) applyDefaults() {
 	m := &d.Spec.Job
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
-	m.Unobserved = m.IsNative() && d.hasWholeFolder()
 	d.keepErrorsEnglish()
 }
 

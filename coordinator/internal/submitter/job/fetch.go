@@ -259,7 +259,7 @@ func (f *fetcher) deliver(i int, outcome *record.OutcomeStream, digest jobs.Dige
 	u := &f.Units[i]
 	result := &results.Result{
 		Status: u.Status, Stream: outcome, Digest: digest, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
-		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform, Observation: f.job.observationOf(u, f.key), Stopped: u.Stopped,
+		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform, Stopped: u.Stopped,
 	}
 	if err := f.to.Put(f.number(i), result); err != nil {
 		return refusedError{err}

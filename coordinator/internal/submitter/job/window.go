@@ -10,7 +10,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
@@ -213,30 +212,6 @@ func (j *Job) reportOf(u *Unit) (*record.Report, error) {
 		return nil, err
 	}
 	return record.DecodeReport(offer.Envelope.Payload)
-}
-
-// observationOf returns the encoded jobs.Observation in a unit's report. It returns "" if that is unreadable or the unit is outside
-// the sample, because an observation must never keep a result from being delivered.
-func (j *Job) observationOf(u *Unit, key *confidential.Key) string {
-	if !u.Run.Manifest.Observes(u.Index) {
-		return ""
-	}
-	report, err := j.reportOf(u)
-	if err != nil {
-		return ""
-	}
-	for _, b := range report.Bundles {
-		for _, reported := range b.Units {
-			if reported.Unit != u.Index || b.Attempt != u.From.Attempt {
-				continue
-			}
-			text := key.DecryptText(reported.Observation)
-			if _, ok := jobs.DecodeObservation(text); ok {
-				return text
-			}
-		}
-	}
-	return ""
 }
 
 // lineages caches, by report, the lineages of the units that resumed from a checkpoint.

@@ -109,14 +109,13 @@ type Result struct {
 }
 
 // Try runs a unit once. configure can change how the executor runs it.
-func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, configure func(*executor.Unit)) (_ *Result, err error) {
+func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func(data []byte, stderr bool)) (_ *Result, err error) {
 	unit, release, err := j.Unit(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	unit.Spool = true
-	configure(unit)
+	unit.Spool, unit.Output = true, output
 	ran, err := pool.Run(ctx, j.Staged.Program, unit)
 	if err == nil && ctx.Err() != nil {
 		ran.Spooled.Release()
@@ -132,7 +131,7 @@ func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, configure fu
 	}
 	r := &Result{file: ran.Spooled, Result: results.Result{
 		Status: ledger.Accepted, Stream: ran.Data(), Failure: ran.Failure, Times: ran.Times,
-		Runtime: results.RuntimeOf(j.Staged.Program), Platform: Platform(), Observation: ran.Observation,
+		Runtime: results.RuntimeOf(j.Staged.Program), Platform: Platform(),
 	}}
 	if r.Failure.Failed() {
 		r.Status = ledger.Failed
@@ -143,13 +142,12 @@ func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, configure fu
 // retry runs a unit as often as the manifest allows, until it succeeds.
 func (j *Job) retry(ctx context.Context, pool results.Pool, n uint64) (*Result, error) {
 	for attempt := uint32(0); ; attempt++ {
-		hasRetries := attempt < j.built.Manifest.Retries
-		r, err := j.Try(ctx, pool, n, func(u *executor.Unit) { u.RetriedOnFailure = hasRetries })
+		r, err := j.Try(ctx, pool, n, nil)
 		if err != nil {
 			return nil, err
 		}
 		r.Attempt = attempt
-		if !r.Failure.Failed() || !hasRetries || j.built.Manifest.IsFinalFailure(r.Failure.Kind) {
+		if !r.Failure.Failed() || attempt >= j.built.Manifest.Retries || j.built.Manifest.IsFinalFailure(r.Failure.Kind) {
 			return r, nil
 		}
 		r.file.Release()

@@ -40,8 +40,6 @@ type CollectOptions struct {
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
 	// Replace keeps an input that the user has changed. A file that is older than Submitted counts as an earlier result instead.
 	Submitted time.Time
-	// Rewritten lists the files that observed units have looked for in vain, and then returned.
-	Rewritten []string
 	// Protection limits Replace.
 	Protection Protection
 	// OnDelivered receives each path that counts for Collected.Files. It is optional.
@@ -67,9 +65,6 @@ type Collected struct {
 	Withheld []Withheld
 	Removed  int      // stale files
 	Stale    []string // files of an earlier Collect that are still in the target, and that this one did not deliver
-
-	// Rewritten is an entry of CollectOptions.Rewritten of which the target had another version, or "". It is untrusted.
-	Rewritten string
 
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
 	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
@@ -196,9 +191,6 @@ func (c *collection) write(file *unitFile, existing fs.FileInfo, difference stri
 		}
 		if changed, err := c.isChangedInput(file, existing); changed || err != nil {
 			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, err
-		}
-		if difference == otherContent && slices.Contains(c.options.Rewritten, file.path) {
-			c.result.Rewritten = file.path
 		}
 		if !c.options.Replace {
 			return difference, true, nil

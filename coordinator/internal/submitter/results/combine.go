@@ -55,7 +55,7 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 	}
 	r := &Result{
 		Status: ledger.Accepted, Outcome: ran.Outcome, Failure: ran.Failure, Times: ran.Times,
-		Runtime: RuntimeOf(&program), Platform: c.Platform, Observation: ran.Observation,
+		Runtime: RuntimeOf(&program), Platform: c.Platform,
 	}
 	if r.Failure.Failed() {
 		r.Status = ledger.Failed

@@ -30,8 +30,6 @@ type Result struct {
 	Runtime  string
 	Platform string
 	Reused   bool // an earlier job gave it
-	// Observation is an encoded jobs.Observation, or empty. A results folder does not keep it.
-	Observation string
 	// OutputMissing is set for a failed unit whose output exists, but could not be fetched.
 	OutputMissing bool
 	// Stopped is as in ledger.Unit. A results folder does not keep it.
@@ -44,6 +42,14 @@ func (r *Result) Data() *record.OutcomeStream {
 		return r.Stream
 	}
 	return r.Outcome.Stream()
+}
+
+// Paths returns the paths of the result's files.
+func (r *Result) Paths() (paths []string) {
+	for _, f := range r.Data().Files {
+		paths = append(paths, f.Path)
+	}
+	return paths
 }
 
 // Meta is the content of a meta.json.

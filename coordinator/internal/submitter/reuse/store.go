@@ -67,7 +67,6 @@ type trailer struct {
 	Runtime     string
 	Platform    string
 	Group       string `json:",omitempty"` // of the job that gave the result
-	Observation []byte `json:",omitempty"`
 	// Selected is when the job that gave the result was prepared. The result of an earlier job never replaces it.
 	Selected time.Time
 }
@@ -89,7 +88,7 @@ func (s Store) save(key jobs.Digest, r *results.Result, resumedFrom []jobs.Agent
 		}
 		return trailer{
 			Digest: jobs.Digest(hash.Sum(nil)), Selected: selected, Group: group, ResumedFrom: resumedFrom,
-			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform, Observation: []byte(r.Observation),
+			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
 		}.write(w)
 	})
 }
@@ -168,7 +167,7 @@ func (s Store) load(key jobs.Digest, accept func(trailer) bool, use func(*result
 	}
 	return t.Digest, use(&results.Result{
 		Status: ledger.Accepted, Stream: outcome, Reused: true,
-		Times: t.Times, Attempt: t.Attempt, Agent: t.Agent, Runtime: t.Runtime, Platform: t.Platform, Observation: string(t.Observation),
+		Times: t.Times, Attempt: t.Attempt, Agent: t.Agent, Runtime: t.Runtime, Platform: t.Platform,
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/warnings"
 )
 
 func (h *handle) collect(start header) (collectEvent, error) {
@@ -14,9 +13,9 @@ func (h *handle) collect(start header) (collectEvent, error) {
 		return collectEvent{}, err
 	}
 	_, savedBefore := h.server.backups.Saved()
-	o := results.CollectOptions{Replace: h.Replace, Trusted: h.Trusted, Rewritten: h.Rewritten, Flush: h.flushOrQueue}
+	o := results.CollectOptions{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue}
 	collected, err := results.CollectTree(h.Path, h.Into, scratch, &h.server.backups, o)
-	e := collectEvent{start, make([]withheldFile, len(collected.Withheld)), warnings.Job{}.OfRewritten(collected.Rewritten).Text, ""}
+	e := collectEvent{header: start, Withheld: make([]withheldFile, len(collected.Withheld))}
 	if dir, saved := h.server.backups.Saved(); saved > savedBefore {
 		e.Backups = dir
 	}

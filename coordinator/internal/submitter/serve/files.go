@@ -63,11 +63,9 @@ type work struct {
 	Values []string `json:"values"`
 
 	// The fields below describe one unit's result, for a review.
-	Subject     string           `json:"subject"`
-	Observation string           `json:"observation"`
-	Stderr      string           `json:"stderr"`
-	Written     []string         `json:"written"`
-	Mentioned   []unsent.Missing `json:"mentioned"`
+	Stderr    string           `json:"stderr"`
+	Written   []string         `json:"written"`
+	Mentioned []unsent.Missing `json:"mentioned"`
 }
 
 // readDescription decodes the JSON file that a request names.
@@ -117,11 +115,9 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	if err != nil {
 		return reviewEvent{}, err
 	}
-	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned}
-	review.Add(unit.Subject, unit.Observation, unit.Written)
-	observed, complete := review.Observed(false)
-	reported := lacksOf(unsent.ReportedMissing(unit.Dir, []byte(unit.Stderr)))
-	return reviewEvent{start, observed, review.Unsettled(complete > 0, observed...), review.Mentioned, complete == 0, review.Rewritten(), reported}, nil
+	review := unsent.Review{Mentioned: unit.Mentioned}
+	review.Add(unit.Written)
+	return reviewEvent{start, review.Mentioned, lacksOf(unsent.ReportedMissing(unit.Dir, []byte(unit.Stderr)))}, nil
 }
 
 // withValues gives the client's variables the values that they had when it started this process. It may have set

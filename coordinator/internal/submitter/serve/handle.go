@@ -138,7 +138,6 @@ func (h *handle) start(ctx context.Context) (servedJob, error) {
 	if err != nil {
 		return nil, err
 	}
-	file.Spec.Job.Unobserved = file.Spec.Job.Unobserved || h.Unobserved
 	return h.server.backend.submit(ctx, file, h.notify)
 }
 
@@ -197,7 +196,7 @@ func (h *handle) sink(folder *results.Folder) collect.Sink {
 
 // sendResult reports a unit that is in the folder.
 func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Result) error {
-	e := resultEvent{header: header{"result", h.ID}, Unit: unit, Status: ledger.Accepted.String(), Folder: folder.UnitDir(unit), Observation: r.Observation}
+	e := resultEvent{header: header{"result", h.ID}, Unit: unit, Status: ledger.Accepted.String(), Folder: folder.UnitDir(unit)}
 	notices, err := folder.UnitNotices(unit, r.Status)
 	if err != nil {
 		return err

@@ -56,13 +56,11 @@ type request struct {
 	Allow        []string `json:"allow"`
 	AcceptRisks  []string `json:"accept_risks"`
 	CancelOnExit bool     `json:"cancel_on_exit"`
-	Unobserved   bool     `json:"unobserved"`
 	Python       bool     `json:"python"`
 	Job          string   `json:"job"`
 	Into         string   `json:"into"`
 	Replace      bool     `json:"replace"`
 	Trusted      bool     `json:"trusted"`
-	Rewritten    []string `json:"rewritten"`
 	Now          bool     `json:"now"`
 }
 
@@ -220,13 +218,12 @@ type timingEvent struct {
 
 type resultEvent struct {
 	header
-	Unit        uint64               `json:"unit"`
-	Status      string               `json:"status"`
-	Failure     *results.MetaFailure `json:"failure,omitempty"`
-	Stopped     bool                 `json:"stopped,omitempty"`
-	Folder      string               `json:"folder"`
-	Observation string               `json:"observation,omitempty"`
-	Warnings    []unitWarning        `json:"warnings,omitempty"`
+	Unit     uint64               `json:"unit"`
+	Status   string               `json:"status"`
+	Failure  *results.MetaFailure `json:"failure,omitempty"`
+	Stopped  bool                 `json:"stopped,omitempty"`
+	Folder   string               `json:"folder"`
+	Warnings []unitWarning        `json:"warnings,omitempty"`
 }
 
 type unitWarning struct {
@@ -259,11 +256,7 @@ type lack struct {
 
 type reviewEvent struct {
 	header
-	Observed  []unsent.Missing `json:"observed,omitempty"`
-	Unsettled []unsent.Missing `json:"unsettled,omitempty"`
 	Mentioned []unsent.Missing `json:"mentioned,omitempty"`
-	Partial   bool             `json:"partial,omitempty"`
-	Rewritten []string         `json:"rewritten,omitempty"`
 	Reported  []lack           `json:"reported,omitempty"`
 }
 
@@ -302,7 +295,6 @@ type offerEvent struct {
 type collectEvent struct {
 	header
 	Withheld []withheldFile `json:"withheld"`
-	Warning  string         `json:"warning,omitempty"`
 	Backups  string         `json:"backups,omitempty"`
 }
 

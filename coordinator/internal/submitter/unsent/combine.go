@@ -32,6 +32,23 @@ func (r *Review) EarlierOutput() (name string) {
 	return name
 }
 
+// PatternsOf returns the globs that cover some files by their folders and extensions.
+func PatternsOf(files []string) map[string]bool {
+	patterns := map[string]bool{}
+	var last [2]string
+	for _, name := range files {
+		if kind := [2]string{path.Dir(name), path.Ext(name)}; kind != last { // Most files are like the one before.
+			patterns[patternOf(name)], last = true, kind
+		}
+	}
+	return patterns
+}
+
+// patternOf returns the glob for the files with the same folder and extension as a path.
+func patternOf(name string) string {
+	return path.Join(escape(path.Dir(name)), "*"+escape(path.Ext(name)))
+}
+
 // IsOfCombine reports whether only the combine step mentions a thing.
 func (r *Review) IsOfCombine(m Missing) bool {
 	return r.CombineScript != "" && m.Reason == mention{script: r.CombineScript}.reason()

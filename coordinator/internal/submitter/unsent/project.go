@@ -86,7 +86,7 @@ func (f *finder) checkPath(m mention) {
 		f.checkOutside(m)
 		return
 	}
-	if m.computed { // A unit's observation has the name.
+	if m.computed { // The name is only known when the script runs.
 		return
 	}
 	for _, base := range slices.Compact([]string{".", path.Dir(m.script)}) { // A script may start from its own folder.

@@ -2,7 +2,6 @@ package unsent
 
 import (
 	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -51,16 +50,4 @@ func (f *finder) dependsOnCase(m mention) bool {
 		}
 	}
 	return false
-}
-
-// observedBackslash returns the first of a unit's failed lookups that would have found a file on Windows.
-func (r *Review) observedBackslash(subject string, missing []string) []Missing {
-	for _, name := range missing {
-		if withSlashes := path.Clean(winpath.ToSlash(name)); strings.Contains(name, `\`) && r.mayExamine(withSlashes) {
-			if _, err := fs.Stat(os.DirFS(r.Dir), withSlashes); err == nil {
-				return []Missing{{Kind: Spelling, Name: name, Reason: subject + " looked for " + name + ", which a Linux PC does not find because of its backslash"}}
-			}
-		}
-	}
-	return nil
 }

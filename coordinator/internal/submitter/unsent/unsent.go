@@ -55,8 +55,6 @@ const (
 	Outside   Kind = "outside"   // a mentioned file that is outside the job's folder, and so cannot be sent by that name
 	Spelling  Kind = "spelling"  // a mentioned path that finds its files on Windows, but not on Linux
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
-	Private   Kind = "private"   // a file that only a PC has named, and that looks private
-	Block     Kind = "block"     // a block of a split file, which is only standard input
 	Folder    Kind = "folder"    // a folder into which a unit could not write, because the unit lacks it
 )
 

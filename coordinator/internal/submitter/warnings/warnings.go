@@ -77,16 +77,6 @@ func (j Job) Of(n results.Notices) (all []Warning) {
 	return all
 }
 
-// OfRewritten returns the warning about results.Collected.Rewritten, or the zero value if that is empty.
-func (j Job) OfRewritten(name string) Warning {
-	if name == "" {
-		return Warning{}
-	}
-	remedy := map[Caller]string{JobFile: "add your versions to the inputs", OneLine: "send your versions with --input"}
-	n := notice.Warningf("a unit looked for %.200q but did not get it, so the results may lack the contents of your earlier files", name)
-	return Warning{n, "overwritten"}.withHint("if your code reads, appends to or skips existing files, " + remedy[j.Caller] + ", and run it again")
-}
-
 // subject names the units that a notice covers.
 func (j Job) subject(n results.Notice) string {
 	switch {

@@ -155,8 +155,6 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 // showOutcome reports a delivery that has the units' results, and seals the job if that is wanted. err is that of deliver.Run.
 func (d *delivery) showOutcome(ctx context.Context, err error) error {
 	incomplete := d.showUnits(ctx)
-	d.Adviser.WarnOfLacking(d.Lacking)
-	d.hintAtUnobserved()
 	needsChange := d.showReview(ctx)
 	if d.Stage == deliver.Withholding {
 		return d.explainRisks(err, incomplete)

@@ -9,7 +9,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -78,7 +77,6 @@ func (d *delivery) showCollected(c results.Collected) {
 	if more := len(c.Withheld) - console.MaxListed; more > 0 {
 		d.con.Infof("and %d more", more)
 	}
-	d.con.Notify(warnings.Job{Caller: d.Adviser.Caller}.OfRewritten(c.Rewritten).Notice)
 	if len(c.Undeleted) > 0 {
 		d.con.Notef(notice.Harmless, "the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", program.Count(len(c.Undeleted), "file"), c.Undeleted[0])
 	}

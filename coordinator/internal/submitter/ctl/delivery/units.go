@@ -202,14 +202,6 @@ func showGroups(con *console.Console, all unitGroups, index string) {
 	}
 }
 
-// hintAtUnobserved is for units that succeed although they lack files. Sending only the named files could leave other results wrong.
-func (d *delivery) hintAtUnobserved() {
-	l, isAccepted := d.Lacking, func(r results.Row) bool { return r.Status == ledger.Accepted }
-	if l != nil && len(l.Observed) > 0 && l.ObservedUnits < d.Rows.Len() && d.Rows.Any(isAccepted) {
-		d.con.Hint(fmt.Sprintf("only %d of %s were observed to their end, and the others may lack similar files", l.ObservedUnits, program.Count(d.Rows.Len(), "unit")))
-	}
-}
-
 // hintAtSuccessCodes prints a hint if units have failed with a quiet exit, as grep does without a match. It reports whether that is
 // true of all failed units, so that a retry would be useless.
 func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {

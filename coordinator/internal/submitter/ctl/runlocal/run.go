@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
@@ -49,7 +48,6 @@ type Options struct {
 	fresh   bool // reuse no result
 	// interrupt is after how long one unit is stopped and goes on elsewhere, see local.Interrupting; 0: it is not.
 	interrupt time.Duration
-	fullTrial bool // the one unit's trial run may go on to its end
 }
 
 // NewRunCommand returns gridctl run.
@@ -81,7 +79,6 @@ func NewRunCommand(con *console.Console, login *logins.Login) *cobra.Command {
 	delivery.ExportFlags(cmd, &o.Results.Exports)
 	f.BoolVar(&o.Results.Partial, "partial", false, "combine even if units failed")
 	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
-	f.BoolVar(&o.fullTrial, "full-trial", false, "with --unit: repeat all of it, not only its first seconds, to find missing files (Linux)")
 	return cmd
 }
 
@@ -125,10 +122,6 @@ func (o *Options) check(m *manifest.Manifest) error {
 		return cmdline.CheckTimeout(o.Results.Timeout)
 	case o.interrupt < 0 || o.interrupt > 0 && !o.oneUnit:
 		return jobs.Errorf(jobs.Invalid, "--interrupt %s: expected more than 0, and --unit beside it", o.interrupt)
-	case o.fullTrial && !o.oneUnit:
-		return jobs.Errorf(jobs.Invalid, "--full-trial repeats one unit, so it needs --unit")
-	case o.fullTrial && (runtime.GOOS != "linux" || !m.IsNative()):
-		return jobs.Errorf(jobs.Invalid, "--full-trial: only native commands on Linux have trial runs; compare the unit with a direct run instead")
 	case o.oneUnit && o.Results.Any():
 		return jobs.Errorf(jobs.Invalid, "--collect and --table need all units, so they do not go with --unit")
 	}
@@ -176,12 +169,7 @@ func runUnit(ctx context.Context, con *console.Console, j *localJob, pool result
 	if o.interrupt > 0 { // only the last run's output counts
 		pool, output = often, nil
 	}
-	ran, err := j.Try(ctx, pool, o.unit, func(u *executor.Unit) {
-		u.Output, u.Observe, u.TrialCPU = output, o.fullTrial || !j.manifest.Unobserved, jobs.FirstTrialCPU
-		if o.fullTrial {
-			u.TrialCPU = max(u.TrialCPU, u.Timeout*time.Duration(j.Build.Manifest.UnitCores()))
-		}
-	})
+	ran, err := j.Try(ctx, pool, o.unit, output)
 	if err := cmp.Or(printer.Flush(), j.Unchanged(), err); err != nil {
 		return err
 	}
@@ -323,7 +311,8 @@ func (j *localJob) preparation() string {
 // reviewUnit prints the notes about one unit, and returns the error for its risks. A file that a script only mentions is none here,
 // because another unit may write it.
 func reviewUnit(con *console.Console, j *localJob, o Options, r *results.Result, stderr []byte) error {
-	warnOfLacking(con, j, o, r)
+	j.Review.Add(r.Paths())
+	j.Adviser.Consider(j.Review, !r.Failure.Failed())
 	var found []notice.Notice
 	for _, w := range (warnings.Job{}).Of(results.NoticesOf(o.unit, r.Status, stderr)) {
 		if found = append(found, w.Notice); w.Kind == notice.Warning { // The user has seen the agent's own notes.
@@ -339,16 +328,4 @@ func reviewUnit(con *console.Console, j *localJob, o Options, r *results.Result,
 		return nil
 	}
 	return (&risk.Error{Consequence: "the job would stop", Risks: open}).WithOverride("to accept that, " + o.Source.Accepted.Remedy(open))
-}
-
-// warnOfLacking prints the warnings about the files that one unit lacked.
-func warnOfLacking(con *console.Console, j *localJob, o Options, r *results.Result) {
-	lacking := deliver.ReviewUnit(j.Review, o.unit, r, j.Adviser.WarnOfObserved)
-	switch j.Adviser.WarnOfLacking(lacking); {
-	case lacking.ObservedUnits > 0:
-	case o.fullTrial:
-		con.Notify(notice.Infof("no trial run observed the unit to its end").WithHint("compare its result with a direct run"))
-	case len(lacking.Observed)+len(lacking.Mentioned) > 0 && runtime.GOOS == "linux" && j.manifest.IsNative():
-		con.Hint("to observe the whole unit, add --full-trial")
-	}
 }

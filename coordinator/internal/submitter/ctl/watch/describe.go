@@ -55,7 +55,6 @@ type describeView struct {
 	manifest *manifest.Manifest
 	inputs   []manifest.Input // nil: not known now
 	mine     bool             // the submitter is who asks
-	trials   string           // see trialCoverage
 }
 
 // manifestView is a manifest in the words of job.yaml; what were files there are blobs now.
@@ -131,7 +130,7 @@ func describeJob(ctx context.Context, s job.Status) *describeView {
 	j := s.Of
 	m := j.Selected().Manifest
 	v := &describeView{
-		Document: s.Document(), shown: s.Status, mine: j.IsOwn(), trials: trialCoverage(j),
+		Document: s.Document(), shown: s.Status, mine: j.IsOwn(),
 		Manifest: newManifestView(m), manifest: m, Failures: []failureView{}, Problems: []string{},
 	}
 	v.addShards(ctx, j)

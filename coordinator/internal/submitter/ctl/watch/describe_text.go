@@ -8,9 +8,6 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/coordinator/internal/wording"
 )
@@ -52,24 +49,7 @@ func (v *describeView) jobRows() [][]string {
 	if v.shown.CPU > 0 {
 		rows = append(rows, []string{"CPU", time.Duration(v.shown.CPU*float64(time.Second)).Round(time.Millisecond).String() + " of work that counts"})
 	}
-	if v.trials != "" && v.manifest.IsNative() {
-		rows = append(rows, []string{"trial runs", v.trials})
-	}
 	return rows
-}
-
-// trialCoverage describes how far the check for missing files has covered a job, or returns "" if that is unknown here.
-func trialCoverage(j *job.Job) string {
-	switch observed, isKnown := deliver.ObservedUnits(results.UserWritten(), j.Label().ID); {
-	case !isKnown:
-		return ""
-	case j.Manifest().Unobserved:
-		return "not needed, because the units have the whole folder"
-	case observed == 0:
-		return "no downloaded unit was observed to its end, so a missing file could go unnoticed"
-	default:
-		return fmt.Sprintf("%d of %s checked for missing files", observed, program.Count(j.Label().Units, "unit"))
-	}
 }
 
 // progressText returns such as "200: 120 accepted, 3 failed, 77 open, of which 8 are lent".
