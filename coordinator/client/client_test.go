@@ -30,16 +30,13 @@ const emptyModule = "\x00asm\x01\x00\x00\x00\x01\x04\x01\x60\x00\x00\x03\x02\x01
 	"\x07\x13\x02\x06_start\x00\x00\x06memory\x02\x00\x0a\x04\x01\x02\x00\x0b"
 
 // echo prints a unit's argument to standard output and its seed to standard error. The argument "big" needs 128 MiB.
-// An observed unit misses calib.json, and the command "careless" misses a program.
+// The command "careless" misses a program.
 type echo struct{ *executor.Pool }
 
 func (echo) Prepare(context.Context, *executor.Program) error { return nil }
 
 func (echo) Run(_ context.Context, p *executor.Program, u *executor.Unit) (executor.Result, error) {
 	r := executor.Result{Outcome: record.Outcome{Stdout: []byte(u.Args[0]), Stderr: u.Seed[:]}}
-	if u.Observe {
-		r.Observation = jobs.Observation{Missing: []string{"calib.json"}}.Encode()
-	}
 	if u.Args[0] == "careless" {
 		r.Outcome.Stderr = []byte("sh: 1: pdftotext: not found\n")
 	}
@@ -204,7 +201,7 @@ func TestUnsentFilesAreRisks(t *testing.T) {
 		t.Skip("a PC's own commands run only on Linux")
 	}
 	ctx, dir := t.Context(), t.TempDir()
-	for name, text := range map[string]string{"job.yaml": "name: unsent\ncommand: sh fit.sh\nunits: 5\n", "fit.sh": "cat rates.csv", "calib.json": "", "rates.csv": ""} {
+	for name, text := range map[string]string{"job.yaml": "name: unsent\ncommand: sh fit.sh\nunits: 5\n", "fit.sh": "cat rates.csv", "rates.csv": ""} {
 		check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	var messages string
@@ -224,7 +221,6 @@ func TestUnsentFilesAreRisks(t *testing.T) {
 	must(job.Wait(ctx))
 	for range 2 {
 		_, err := job.Download(ctx, filepath.Join(dir, "out"))
-		expect("looked for calib.json, which is here but was not sent")
 		if jobs.KindOf(err) != jobs.Denied || !strings.Contains(jobs.HintOf(err), `set Options.AcceptRisks to ["missing:rates.csv"]`) {
 			t.Fatalf("got %v, with the hint %q", err, jobs.HintOf(err))
 		}

@@ -69,16 +69,13 @@ func TestSlowStreamDoesNotDelayAnother(t *testing.T) {
 	}
 }
 
-func TestEveryWayToReadResultsReportsItsRisksAndWarningsOnce(t *testing.T) {
+func TestEveryWayToReadResultsReportsItsRisksOnce(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux PCs run this job, and observe it")
+		t.Skip("only Linux PCs run this job")
 	}
 	dir := t.TempDir()
-	for name, text := range map[string]string{"job.yaml": "name: careless\ncommand: careless ${unit}\nunits: 2\n", "calib.json": ""} {
-		check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
-	messages := make(chan string, 100)
-	c := must(client.Open(t.Context(), client.Options{Login: "login", Notify: func(message string) { messages <- message }}))
+	check(os.WriteFile(filepath.Join(dir, "job.yaml"), []byte("name: careless\ncommand: careless ${unit}\nunits: 2\n"), 0o600))
+	c := must(client.Open(t.Context(), client.Options{Login: "login"}))
 	defer func() { check(c.Close()) }()
 	job, ignore := must(c.Submit(t.Context(), filepath.Join(dir, "job.yaml"))), func(client.Result) error { return nil }
 	must(job.Wait(t.Context()))
@@ -90,12 +87,8 @@ func TestEveryWayToReadResultsReportsItsRisksAndWarningsOnce(t *testing.T) {
 			return err
 		},
 	} {
-		err, text := read(), ""
-		for len(messages) > 0 {
-			text += <-messages + "\n"
-		}
-		if strings.Count(fmt.Sprint(err), `could not find the program "pdftotext"`) != 1 || strings.Count(text, "looked for calib.json") != 1 {
-			t.Errorf("%s gave %v, after:\n%s", name, err, text)
+		if err := read(); strings.Count(fmt.Sprint(err), `could not find the program "pdftotext"`) != 1 {
+			t.Errorf("%s gave %v", name, err)
 		}
 	}
 }

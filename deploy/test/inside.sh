@@ -27,10 +27,8 @@ native_job() {
 #!/bin/sh -e
 test ! -e /var/lib/idlegrid/agent/key.pem
 test ! -e /run/idlegrid
-test ! -e "rate-$1.txt"
 awk "BEGIN { print $1 * 7 }" >answer
 END
-  touch /tmp/native/rate-6.txt
   cat >/tmp/native/job.yaml <<'END'
 name: native
 command: ./run.sh ${n}
@@ -39,7 +37,6 @@ units: {parameters: {n: [6]}}
 END
   submit() { gridctl submit /tmp/native/job.yaml --wait -d /tmp/native/results --timeout 60s 2>/tmp/native/messages || ! cat /tmp/native/messages; }
   within 30 submit
-  grep -q 'unit 0 looked for rate-6.txt' /tmp/native/messages || fail "the sandbox did not observe the unit"
   grep -rx --include=answer 42 /tmp/native/results || fail "no native result"
 }
 

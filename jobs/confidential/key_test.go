@@ -37,7 +37,7 @@ func TestDamagedCiphertextIsCorrupt(t *testing.T) {
 func TestEncryptedTextFitsIntoAReport(t *testing.T) {
 	key := must(NewKey())
 	for _, text := range []string{
-		"secret", strings.Repeat("x", maxText), strings.Repeat("o", jobs.MaxObservation),
+		"secret", strings.Repeat("x", maxText),
 		"first " + strings.Repeat("é", jobs.MaxFailureText/2) + " last",
 	} {
 		encrypted := must(key.EncryptText(text))
@@ -45,7 +45,7 @@ func TestEncryptedTextFitsIntoAReport(t *testing.T) {
 		if len(encrypted) > jobs.MaxFailureText || !utf8.ValidString(got) || got[:5] != text[:5] || !strings.HasSuffix(got, text[len(text)-5:]) {
 			t.Errorf("%d bytes became %d, and then %.20q", len(text), len(encrypted), got)
 		}
-		if len(text) <= max(maxText, jobs.MaxObservation) && got != text {
+		if len(text) <= maxText && got != text {
 			t.Errorf("%d bytes were shortened", len(text))
 		}
 		for _, hidden := range []string{Hide(encrypted), must(NewKey()).DecryptText(encrypted), key.DecryptText(encrypted[:40])} {

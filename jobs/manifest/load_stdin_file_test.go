@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -65,9 +64,6 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 		}
 		if strings.Contains(strings.Join(spec.Info, "\n"), "is only a name") {
 			got += "information"
-		}
-		if matched, _ := path.Match(spec.StdinBlocks(), "a.block-00001.txt"); matched != (strings.HasPrefix(c.keys, split) && got != "file") {
-			t.Errorf("%q: the blocks on standard input are %q", c.keys, spec.StdinBlocks())
 		}
 		if got != c.want || spec.Table.Stdin == "" {
 			t.Errorf("%q with the script %q: got %q, want %q; stdin %q", c.keys, c.script, got, c.want, spec.Table.Stdin)

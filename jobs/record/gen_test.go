@@ -90,7 +90,7 @@ func drawUnit(t *rapid.T, unit uint64) record.UnitReport {
 			Wall: time.Duration(micros.Draw(t, "wall")) * time.Microsecond,
 		},
 	}
-	u.Lineage, u.Observation = drawLineage(t), string(rapid.SliceOf(rapid.Byte()).Draw(t, "observation"))
+	u.Lineage = drawLineage(t)
 	failed := rapid.Bool().Draw(t, "failed")
 	if failed {
 		u.Failure.Kind = jobs.FailureKind(rapid.IntRange(1, int(jobs.FailureInput)).Draw(t, "kind"))

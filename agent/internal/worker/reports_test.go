@@ -1,20 +1,14 @@
 package worker
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"idlegrid/agent/executor"
-	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
-	"idlegrid/jobs/testenv"
 )
 
 // The rig's agent always uses 1 % of a core.
@@ -116,56 +110,6 @@ func TestQuickFailuresDoNotMakeUnitsSeemShort(t *testing.T) {
 		}
 		if slices.Sort(got); !slices.Equal(slices.Compact(got), []time.Duration{0, time.Minute}) {
 			t.Errorf("the steward was told unit times of %v", got)
-		}
-	})
-}
-
-func TestObservationsOfTheSampleAreReportedOutsideTheOutcome(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.unit = func(number uint64, u *executor.Unit) (_ time.Duration, result executor.Result, _ error) {
-			if u.Observe {
-				result.Observation = fmt.Sprint("of ", number)
-			}
-			if number == 9 {
-				result.Failure.Kind = jobs.FailureExit
-			}
-			return time.Second, result, nil
-		}
-		job := r.submit(10, inBundlesOf(5), func(m *manifest.Manifest) {
-			m.Runtime, m.Platforms = manifest.RuntimeNative, []string{environment.Platform()}
-		})
-		r.pass(time.Minute)
-		got, outcomes := map[uint64]string{}, map[jobs.Digest]int{}
-		for _, id := range testenv.Must(r.agent.Store.Query().IDs(records.Scope{Shard: jobs.ShardID{Job: job.ID}, Reports: true})) {
-			offer, err := r.agent.Store.Get(id)
-			r.agent.Must(err)
-			report, err := record.DecodeReport(offer.Envelope.Payload)
-			r.agent.Must(err)
-			for _, b := range report.Bundles {
-				for _, u := range b.Units {
-					if outcomes[u.Outcome]++; u.Observation != "" {
-						got[u.Unit] = u.Observation
-					}
-				}
-			}
-		}
-		if !maps.Equal(got, map[uint64]string{0: "of 0", 6: "of 6", 9: "of 9"}) || outcomes[new(record.Outcome).Digest()] < 9 {
-			t.Errorf("observations %v, outcomes %v", got, outcomes)
-		}
-	})
-}
-
-func TestRunnerKnowsWhichFailureIsFinal(t *testing.T) {
-	withRig(t, func(r *rig) {
-		var retried []bool
-		r.unit = func(_ uint64, u *executor.Unit) (time.Duration, executor.Result, error) {
-			retried = append(retried, u.RetriedOnFailure)
-			return time.Second, executor.Result{Failure: jobs.Failure{Kind: jobs.FailureExit}}, nil
-		}
-		job := r.submit(1, func(m *manifest.Manifest) { m.Retries = 2 })
-		r.pass(5 * time.Minute)
-		if !slices.Equal(retried, []bool{true, true, false}) || r.counts(job).Failed != 1 {
-			t.Errorf("retried %v, counts %+v", retried, r.counts(job))
 		}
 	})
 }

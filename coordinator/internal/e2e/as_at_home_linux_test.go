@@ -30,14 +30,13 @@ func TestReplaceLosesNoFileThatUnitsLookFor(t *testing.T) {
 	all := func(folder string) string { return g.runScript(0, "cat "+folder+"/*.n | uniq -c | xargs").stdout }
 
 	withheld := g.runScript(1, "gridctl parallel --reuse sh tally.sh ::: "+values)
-	withheld.says(t, "a unit looked for", "send your versions with --input")
 	hinted := regexp.MustCompile(`the existing files: (gridctl .*)`).FindStringSubmatch(withheld.stderr)
 	if hinted == nil || all("tally") != "20 40\n" {
 		t.Fatalf("the tallies are %q after:\n%s", all("tally"), withheld.stderr)
 	}
 	backupsOf := func(command string) string {
 		out := g.runScript(0, command)
-		out.says(t, "a unit looked for", "are kept for a week in ")
+		out.says(t, "are kept for a week in ")
 		return regexp.MustCompile(`for a week in (.*)`).FindStringSubmatch(out.stderr)[1]
 	}
 	for _, command := range []string{hinted[1], "gridctl parallel --reuse --replace sh tally.sh ::: " + values} {

@@ -35,8 +35,8 @@ func TestOneLineJobsAreBrief(t *testing.T) {
 	readme := g.inProject(0, append(strings.Fields(strings.ReplaceAll(command, `"`, "")+":::"), files...)...)
 	readme.isBrief(t, 4)
 	readme.says(t, "mean.py", "readable by all machines", "submitted job ", "12 units accepted, wrote means.csv")
-	if text := g.must("gridctl", "describe", "parallel").stdout; !regexp.MustCompile(`(?s)state +sealed.*trial runs +\d of 12 units`).MatchString(text) {
-		t.Errorf("describe lacks the seal or the trial runs:\n%s", text)
+	if text := g.must("gridctl", "describe", "parallel").stdout; !regexp.MustCompile(`state +sealed`).MatchString(text) {
+		t.Errorf("describe lacks the seal:\n%s", text)
 	}
 
 	g.inProject(2, "parallel", "sh", "absent.sh", "{}", ":::", "1", "2").isBrief(t, 6)
@@ -44,7 +44,7 @@ func TestOneLineJobsAreBrief(t *testing.T) {
 	g.put(g.path("project", "wrapper.sh"), "$(printf 's%s fi%s.%s' h t sh) $1\n")
 	for values, ending := range map[string]string{"1 2 3": "3 of 3 units failed", "1 2 3 4 5 6 7 8 ::: 1 2 3 4 5 6 7 8": "the job is held after"} {
 		unsent := g.inProject(3, strings.Fields("parallel sh wrapper.sh ::: "+values)...)
-		unsent.says(t, "looked for fit.sh", "--input fit.sh", ending)
+		unsent.says(t, "fit.sh", "send it with --input", ending)
 		// On a busy machine, the job lasts long enough to show its first failure and its hold early.
 		messages := regexp.MustCompile(`(first failure:|job .* is held because) .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
 		messages, _, _ = strings.Cut(messages, " from above:") // In a log, the units' errors can bury the warnings.

@@ -67,7 +67,6 @@ func startPythonBenchmark(b *testing.B, name string) *pythonRun {
 	b.Helper()
 	needDisk(b)
 	g := nativeGridOf(patientGrid(b, 30*time.Minute), 2)
-	g.put(g.path("project", ".gitignore"), "") // Calls that have the whole folder would get no trial runs.
 	return g.startPython(filepath.Join(pythonScripts, "figures.py"), name, strconv.Itoa(benchRounds(b, rounds)))
 }
 

@@ -22,7 +22,6 @@ func BenchmarkFiguresRounds(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			needDisk(b)
 			g := nativeGridOf(patientGrid(b, 2*time.Hour), 2)
-			g.put(g.path("project", ".gitignore"), "") // Calls that have the whole folder would get no trial runs.
 			p := g.startPython(filepath.Join(pythonScripts, "rounds.py"), c.module,
 				strconv.Itoa(warmUp), strconv.Itoa(warmUp+window), strconv.Itoa(last-window), strconv.Itoa(last))
 			early, late := p.measureRounds(window), p.measureRounds(window)

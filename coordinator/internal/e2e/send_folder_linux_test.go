@@ -16,7 +16,7 @@ import (
 
 const folderQuestion = "[y/N/list]"
 
-// quietReaders are projects whose script.py uses a default if it lacks a file, and in which no trial run would notice that. The first reads
+// quietReaders are projects whose script.py uses a default if it lacks a file. The first reads
 // its file after five CPU-seconds, and in the second only one unit does. The third continues its earlier result.
 var quietReaders = []struct {
 	name, values string
@@ -176,7 +176,7 @@ func BenchmarkFiguresWholeFolder(b *testing.B) {
 	lines := map[string]string{
 		"direct":       "/usr/bin/python3 busy.py 1",
 		"whole folder": "gridctl parallel --send-folder /usr/bin/python3 busy.py ::: 1",
-		"a trial run":  "gridctl parallel /usr/bin/python3 busy.py ::: 1",
+		"declined":     "gridctl parallel --send-folder=false /usr/bin/python3 busy.py ::: 1",
 	}
 	seconds := map[string][]float64{}
 	for range benchRounds(b, 3) {
@@ -184,7 +184,7 @@ func BenchmarkFiguresWholeFolder(b *testing.B) {
 			seconds[name] = append(seconds[name], timed(func() { g.asSubmitter(0, "bash", "-c", line) }))
 		}
 	}
-	for _, name := range []string{"whole folder", "a trial run"} {
+	for _, name := range []string{"whole folder", "declined"} {
 		f.add("time of one unit of 8 s, relative to a direct run: "+name, "%.2f", middle(seconds[name])/middle(seconds["direct"]))
 	}
 	f.print()

@@ -54,7 +54,6 @@ func (g *grid) startSleepingJob(units int, unitTime time.Duration) *sleepingJob 
 		g: g, marker: "sleeping-" + strings.ToLower(rand.Text()), units: units, unitTime: unitTime,
 		ended: make(chan struct{}), runs: map[string]sampledRun{},
 	}
-	// In a folder without other files, the job has no trial runs, which would count as repeated runs.
 	file := g.path(j.marker, "job.yaml")
 	g.put(file, fmt.Sprintf("name: sleeping\ncommand: [sh, -c, %q, sh, %s, '${unit}', '%g']\nunits: %d\n",
 		sleepingScript, j.marker, unitTime.Seconds(), units))

@@ -7,7 +7,7 @@
 #   late          the same if the agent sees logind's signal only after the resume; not run by default
 #   timer         the PC wakes by its timer, finds no work, and sleeps again
 #   paused        neither a packet nor the timer wakes a paused PC
-#   lookups       the PC suspends at once under a loop of file lookups in a running unit, a paused unit and a trial run
+#   lookups       the PC suspends at once under a loop of file lookups in a running unit and in a paused one
 #
 # usage: checks.sh [--validate] PART...
 set -Eeuo pipefail
@@ -226,20 +226,6 @@ part_lookups() {
   check "the guest suspends under a paused unit"
   suspend_under_lookups 'gridagent pause && pgrep -x lookups && systemctl suspend'
   cancel_lookups
-  check "the guest suspends under a trial run, and the unit's result is kept"
-  # The end of the unit's loop starts the trial run, which lasts only seconds. Polling with pgrep would starve it in the emulator.
-  # shellcheck disable=SC2016 # the guest's shell expands it
-  suspend_under_lookups 'echo 0 >/sys/power/sync_on_suspend; unit=$(pgrep -x lookups)
-    group=/sys/fs/cgroup$(cut -d: -f3 /proc/$unit/cgroup); kill $unit
-    until [ "$name" = lookups ]; do
-      sleep 0.5
-      while [ "$name" != lookups ] && read pid; do [ $pid = $unit ] || read name </proc/$pid/comm; done <$group/cgroup.procs
-    done
-    echo mem >/sys/power/state; echo 1 >/sys/power/sync_on_suspend'
-  within 240 "the job did not end" job_ended
-  wait "$job" && [ "$(cat "$run/job.out")" = 1 ] || fail "the unit's result was lost"
-  guest 'journalctl -o cat | grep -E "PM: suspend entry|a trial run gave no" | tail -n 1 | grep -q "trial run.*suspending"' ||
-    fail "the sleep did not interrupt the trial run"
 }
 
 for part in "$@"; do

@@ -46,13 +46,3 @@ func TestBackgroundProcessesFinishOrAreNamed(t *testing.T) {
 		})
 	}
 }
-
-func TestWaitBeyondTheTimeoutKeepsTheTrialRun(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	u := observed(shell(`sleep 6 & test ! -e none`))
-	u.Timeout = 5 * time.Second
-	if got := summary(t, expect(t, newPool(t, executor.Options{}), program(), u, "")); got != "none" {
-		t.Errorf("the observation is %q", got)
-	}
-}

@@ -145,9 +145,8 @@ func TestCanaries(t *testing.T) {
 		{"seccomp"},
 	} {
 		u := helper(access...)
-		// The observation would be partial if the trial run had another exit code.
-		if r := run(t, p, program(), observed(u)); r.Outcome.ExitCode != 1 || strings.HasSuffix(summary(t, r), "partial") {
-			t.Errorf("%q in the sandbox: exit code %d, %v, observation %s", access, r.Outcome.ExitCode, r.Failure, r.Observation)
+		if r := run(t, p, program(), u); r.Outcome.ExitCode != 1 {
+			t.Errorf("%q in the sandbox: exit code %d, %v", access, r.Outcome.ExitCode, r.Failure)
 		}
 		if out, err := exec.Command(u.Args[0], u.Args[1:]...).CombinedOutput(); err != nil {
 			t.Errorf("%q outside the sandbox: %v: %s", access, err, out)

@@ -3,6 +3,7 @@ package sandbox_test
 import (
 	"log/slog"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 const systemPython = "/usr/bin/python3"
@@ -22,7 +24,7 @@ func listNewFiles(python string) *executor.Unit {
 const newFilesInOrder = "a B c d e F _\n"
 
 func TestPythonListsEveryFolderInOrder(t *testing.T) {
-	needPython(t, "os")
+	needPython(t)
 	p, prog := newPool(t, executor.Options{}), program(input(t, "src/sitecustomize.py", "print('customized')"))
 	for _, python := range []string{systemPython, systemPython + " -I", "env -i " + systemPython} {
 		expect(t, p, prog, listNewFiles(python), newFilesInOrder)
@@ -34,7 +36,7 @@ func TestPythonListsEveryFolderInOrder(t *testing.T) {
 }
 
 func TestPythonOfAnEnvironmentListsInOrder(t *testing.T) {
-	needPython(t, "os")
+	needPython(t)
 	// A virtual environment stands in for conda's Python. It does not use the machine's site-packages.
 	prog := packagedProgram(t, systemPython+` -m venv --without-pip /env && cd /env/lib && mkdir python3.98 && ln -s /tmp python3.98/site-packages`)
 	p := newPool(t, executor.Options{Environments: t.TempDir()})
@@ -60,7 +62,7 @@ func TestPythonThatCannotListInOrderIsLogged(t *testing.T) {
 }
 
 func TestStoppedPythonLosesNoOutput(t *testing.T) {
-	needPython(t, "os")
+	needPython(t)
 	p := newPool(t, executor.Options{})
 	for _, write := range []string{
 		`print("x" * 3999999)`, `sys.stderr.write("x" * 4000000)`, `sys.stdout.buffer.write(array.array("d", [1] * 500000))`,
@@ -70,5 +72,11 @@ func TestStoppedPythonLosesNoOutput(t *testing.T) {
 			exec <pipe; dd bs=1 count=1 &>/dev/null
 			kill -STOP $!; until grep -q stopped /proc/$!/status; do sleep 0.01; done; kill -CONT $!
 			wc -c`), "3999999\n")
+	}
+}
+
+func needPython(t testing.TB) {
+	if err := exec.Command("/usr/bin/python3", "-c", "import os").Run(); err != nil {
+		testenv.Missing(t, "/usr/bin/python3: %v", err)
 	}
 }

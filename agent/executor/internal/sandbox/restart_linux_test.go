@@ -144,11 +144,10 @@ func TestUnusableRestartFilesAreReported(t *testing.T) {
 	})
 }
 
-func TestShortUnitWithRestartFilesIsObservedAndGetsNoNotice(t *testing.T) {
+func TestShortUnitWithRestartFilesGetsNoNotice(t *testing.T) {
 	u := shell(`test ! -e state; echo 1 >state; echo done`)
-	u.Observe = true
-	if r := expect(t, newPool(t, executor.Options{}), solver(), u, "done\n"); r.Observation == "" || len(r.Outcome.Stderr) > 0 {
-		t.Errorf("observation %q, stderr %q", r.Observation, r.Outcome.Stderr)
+	if r := expect(t, newPool(t, executor.Options{}), solver(), u, "done\n"); len(r.Outcome.Stderr) > 0 {
+		t.Errorf("stderr %q", r.Outcome.Stderr)
 	}
 }
 

@@ -16,13 +16,10 @@ import (
 	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
-	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
-	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
-	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -311,45 +308,6 @@ func TestSuspendDuringShutdown(t *testing.T) {
 			f.finish(0, 3, 3, Result{Outcome: inMemory(make([]byte, PackBytes/2+1))})
 			if f.FlushFinal(t.Context(), 0); len(f.ready) != test.lost || f.Undelivered() != 3-test.lost {
 				t.Errorf("with delays of %s, %d parts are lost and %d are journalled", test.delays, len(f.ready), f.Undelivered())
-			}
-		})
-	}
-}
-
-func TestObservationOfAGroupsJobIsEncrypted(t *testing.T) {
-	key, err := confidential.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	observation := strings.Repeat("secret.", jobs.MaxObservation/len("secret."))
-	for name, test := range map[string]struct {
-		key            *confidential.Key
-		observed, want string
-	}{
-		"with the key":    {key, observation, observation},
-		"without the key": {nil, observation, undecryptableText},
-		"not observed":    {key, "", ""},
-	} {
-		run(t, 1, 1, func(t *testing.T, f *fixture) {
-			m := *f.shard.Job.Manifest
-			m.Group = &manifest.Group{Name: "hr", SubmitterKey: []byte{1}}
-			f.shard.Job.Manifest, f.shard.Key = &m, test.key
-			f.finish(0, 1, 1, Result{Report: record.UnitReport{Observation: test.observed}})
-			f.pass(time.Second)
-			ids := testenv.Must(f.agent.Store.Query().IDs(records.Scope{Shard: f.shard.ID, Reports: true}))
-			if len(ids) != 1 {
-				t.Fatalf("%s: %d records", name, len(ids))
-			}
-			offer, err := f.agent.Store.Get(ids[0])
-			f.agent.Must(err)
-			report, err := record.DecodeReport(offer.Envelope.Payload)
-			f.agent.Must(err)
-			if got := key.DecryptText(report.Bundles[0].Units[0].Observation); got != test.want {
-				t.Errorf("%s: the submitter reads %.40q", name, got)
-			}
-			var stored strings.Builder
-			if f.agent.Must(f.agent.Store.CopyTo(&stored)); strings.Contains(stored.String(), "secret.") {
-				t.Errorf("%s: the records have the plaintext", name)
 			}
 		})
 	}

@@ -84,7 +84,6 @@ class FakeGrid:
         self.endings = deque()  # states with which the next jobs end before any unit has run
         self.tamper = lambda folder: None
         self.files_server = None  # a real gridctl for the requests about files; without it, there are no companions and no lacks
-        self.observation = None  # of every unit
         self.notice = None  # the fields of a notice that every job gets
         self.paused = False
         self.pause_reason = "the owners are at their PCs"
@@ -151,11 +150,10 @@ class FakeServer:
             return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "line": line, "message": f"no {missing}"}])
         emit("checked", timeout_seconds=600, cores=1)
 
-    def submit(self, emit, requests, path, allow, accept_risks, cancel_on_exit, unobserved, python):
+    def submit(self, emit, requests, path, allow, accept_risks, cancel_on_exit, python):
         if self.grid.refusals:
             return emit("error", kind=self.grid.refusals.popleft(), message="refused")
         job = FakeJob(shutil.copytree(Path(path).parent, Path(tempfile.mkdtemp(dir=self.grid.folder), "job")))
-        job.unobserved = unobserved
         with self.grid.changed:
             self.grid.jobs.append(job)
             self.grid.changed.notify_all()
@@ -185,7 +183,6 @@ class FakeServer:
             except (OSError, subprocess.TimeoutExpired) as error:  # Otherwise, the test would wait forever.
                 return emit("error", kind="internal", message=f"the fake grid cannot run a unit: {error!r}")
             self.grid.tamper(folder)
-            result |= {"observation": self.grid.observation} if self.grid.observation and not job.unobserved else {}
             emit("result", unit=number, folder=str(folder), **result)
         emit("done", state="done" if job.state == "running" else job.state)
         request = requests.get()

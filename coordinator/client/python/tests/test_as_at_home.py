@@ -105,7 +105,7 @@ class Files(HomeTest):
         self.assertEqual(self.call(count, "a.db"), 2)
         self.assertNotIn("warning", self.stderr.getvalue())
 
-    def test_risks_name_what_unobserved_calls_lack(self):
+    def test_risks_name_what_calls_lack(self):
         for name in ("a.ini", "main.txt", "x.dat"):
             self.write(name, "")
         self.enterContext(mock.patch.dict(os.environ, FACTOR="3"))
@@ -118,9 +118,8 @@ class Files(HomeTest):
         with self.assert_risks("missing:a.ini", 'a.ini (mentioned in f)\nhint: use inputs=["a.ini"]'):
             self.call(f, "x.dat", env="FACTOR")
         self.assertEqual(self.call(f, "x.dat", accept_risks=["unset:FACTOR", "missing:a.ini"]), (False, None))
-        self.assertNotIn("trial run", self.stderr.getvalue())
 
-    def test_a_file_that_any_unobserved_unit_returns_is_an_output(self):
+    def test_a_file_that_any_unit_returns_is_an_output(self):
         self.write("out.txt", "x")
         f = self.script("def f(last, _):\n    if last:\n        with open('out.txt', 'w') as out: out.write('x')")["f"]
         with self.executor() as grid:
@@ -129,98 +128,10 @@ class Files(HomeTest):
         self.assertEqual(self.grid.jobs[0].calls, [1, 1])
         self.assertNotIn("warning", self.stderr.getvalue())
 
-    def test_a_malformed_observation_counts_as_none(self):
-        self.write("a.ini", "")
-        f = self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"]
-        for self.grid.observation in ("{", "[]", '{"listed": [7]}', "\x1b[2J\ud800", "[" * 100_000):
-            with self.assert_risks("missing:a.ini"):
-                self.call(f)
-
-    def keep_a_file_at_home(self):
-        """Calls that have the whole folder get no trial runs."""
-        self.write(".editorconfig", "")
-
-    def rounds_with_trials(self):
-        return [number for number, job in enumerate(self.grid.jobs) if not job.unobserved]
-
-    def test_later_rounds_of_a_function_get_no_trials(self):
-        self.keep_a_file_at_home()
-        with self.executor(accept_risks="missing:*") as grid:  # The functions bring this module, which mentions that file.
-            for self.grid.observation, label in [(None, "a"), ("{}", "b"), ("{}", "c"), ("{}", "d")]:
-                grid.submit(lambda: label).result()
-            for _ in range(2):
-                grid.submit(lambda: "other code of the same name").result()
-        self.assertEqual(self.rounds_with_trials(), [0, 1, 4])
-
-    def test_all_jobs_of_the_first_map_get_trials(self):
-        self.keep_a_file_at_home()
-        self.grid.observation = "{}"
-        with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
-            list(grid.map(abs, range(10)))
-            jobs = len(self.grid.jobs)
-            list(grid.map(abs, range(10)))
-        self.assertGreater(jobs, 1)
-        self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
-
-    def test_all_jobs_of_the_first_loop_of_submit_calls_get_trials(self):
-        self.keep_a_file_at_home()
-        self.grid.observation = "{}"
-        with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
-            self.assertEqual([future.result() for future in [grid.submit(abs, -n) for n in range(10)]], list(range(10)))
-            jobs = len(self.grid.jobs)
-            for n in range(10):
-                grid.submit(abs, n)
-        self.assertGreater(jobs, 1)
-        self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
-
-    def test_a_new_executor_gets_trials_again(self):
-        self.keep_a_file_at_home()
-        self.grid.observation = "{}"
-        for number in range(2):
-            self.call(abs, number)
-        self.assertEqual(self.rounds_with_trials(), [0, 1])
-        self.assertNotIn("first round", self.stderr.getvalue())
-
-    def test_a_round_whose_calls_raised_does_not_count(self):
-        self.keep_a_file_at_home()
-        self.grid.observation = "{}"
-        with self.executor() as grid:
-            for text in ["typo", "1", "2", "3"]:
-                grid.submit(int, text).exception()
-        self.assertEqual(self.rounds_with_trials(), [0, 1])
-        self.assertNotIn("trial run", self.stderr.getvalue())
-
-    def test_a_later_round_may_read_a_mentioned_file(self):
-        self.write("a.ini", "")
-        self.grid.observation = "{}"
-        f = self.script("import os\ndef f(is_final): return is_final and os.path.exists('a.ini')")["f"]
-        with self.executor() as grid:
-            grid.submit(f, False).result()
-            self.assertNotIn("warning", self.stderr.getvalue())
-            with self.assert_risks("missing:a.ini"):
-                grid.submit(f, True).result()
-
-    def test_trials_are_repeated_once_if_a_missing_file_appears(self):
-        self.keep_a_file_at_home()
-        self.grid.observation = '{"missing": ["1.ini", "3.ini"]}'
-        with self.executor() as grid:
-            for number in range(5):
-                grid.submit(abs, number).result()
-                self.write(f"{number}.ini", "")
-        self.assertEqual(self.rounds_with_trials(), [0, 2])
-        self.assert_shown("a call looked for 1.ini")
-
-    def test_a_trial_that_was_cut_short_keeps_the_risk_of_a_mention(self):
-        self.write("a.ini", "")
-        self.grid.observation = '{"partial": true}'
-        with self.assert_risks("missing:a.ini"):
-            self.call(self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"])
-
     def test_a_failed_review_loses_no_result(self):
-        self.keep_a_file_at_home()
-        self.grid.observation, ask = "{}", self.grid.files_server.ask
+        ask = self.grid.files_server.ask
         self.grid.files_server.ask = lambda request, **fields: ask(request, **fields | ({"path": "absent"} if request == "review" else {}))
-        self.assertEqual(self.call(abs, -1), 1)
+        self.assertEqual(self.call(os.write, 2, b"text"), 4)
         self.assert_shown("cannot check which files the calls lacked")
 
     def test_new_files_return_and_the_users_stay(self):

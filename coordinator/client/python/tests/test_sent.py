@@ -15,7 +15,6 @@ from idlegrid._server import Server
 class Announcements(GridTest):
     def setUp(self):
         super().setUp()
-        self.grid.observation = "{}"
         self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
         for name in ["data/a.csv", "data/private/pay.csv", "token.json", ".env", "src/shop/__init__.py", "src/shop/credentials.json"]:
             self.write(name, "")

@@ -15,10 +15,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/unsent"
-	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -44,69 +42,52 @@ func (p *project) submitNative(units uint64, work gridtest.Work) *job.Job {
 	return j
 }
 
-// download returns the warnings about observed files, followed by the names of the risks. Like a later command, the next
-// download has only the saved review.
-func (p *project) download(j *job.Job, onWarning func()) (warnings []string) {
-	p.hooks.Adviser = draft.NewAdviser(draft.FileForm, func(n notice.Notice) {
-		warnings = append(warnings, n.Text)
-		onWarning()
-	})
+// download returns the names of the risks. Like a later command, the next download has only the saved review.
+func (p *project) download(j *job.Job) (risks []string) {
+	p.hooks.Adviser = draft.NewAdviser(draft.FileForm, nil)
 	report, err := deliver.Run(p.T.Context(), deliver.Grid{Job: j}, p.options, p.hooks)
 	if withheld, isRisk := errors.AsType[*risk.Error](err); isRisk && report.Stage == deliver.Withholding {
-		warnings = append(warnings, risk.Names(withheld.Risks)...)
+		risks = risk.Names(withheld.Risks)
 	} else {
 		p.must(err)
 	}
 	p.hooks.Review = nil
-	return warnings
+	return risks
 }
 
-func missed(names ...string) string { return jobs.Observation{Missing: names}.Encode() }
-
-func TestFirstObservedResultWarnsAndLaterDownloadsRepeatIt(t *testing.T) {
-	for name, follow := range map[string]bool{"wait": false, "follow": true} {
-		t.Run(name, func(t *testing.T) {
-			inProject(t, func(p *project) {
-				j := p.submitNative(2, func(u gridtest.Unit) gridtest.Result {
-					return []gridtest.Result{{Observation: missed("calib.json", "absent", "../out")}, {Takes: 5 * time.Minute, Observation: missed()}}[u.Number]
-				})
-				p.options.Follow, p.hooks.OnUnit = follow, func(uint64, results.Parameters, *results.Result) error { return nil }
-				began, want := time.Now(), []string{"unit 0 looked for calib.json, which is here but was not sent"}
-				var after time.Duration
-				if got := p.download(j, func() { after = time.Since(began) }); !slices.Equal(got, want) || after > 2*time.Minute {
-					p.T.Errorf("after %s of %s: %q", after, time.Since(began), got)
-				}
-				if got := p.download(j, func() {}); !slices.Equal(got, want) {
-					p.T.Errorf("the second download: %q", got)
-				}
-			})
-		})
-	}
+func TestSavedReviewWithObservationsStillOpens(t *testing.T) {
+	inProject(t, func(p *project) {
+		j := p.submitNative(1, func(gridtest.Unit) gridtest.Result { return gridtest.Result{} })
+		mentioned := append(p.hooks.Review.Mentioned, unsent.Missing{Kind: unsent.File, Name: "calib.json", MayBeOutput: "calib.json"})
+		p.must(p.hooks.Written.SaveReview(j.Label().ID, map[string]any{
+			"Dir": p.dir, "Mentioned": mentioned, "Accepted": []string{"missing:calib.json"},
+			"Observations": map[string]string{"unit 0": `{"missing":["report.csv"]}`}, "StdinBlocks": "a.block-*.txt",
+			"Ignored": []string{"out"}, "Described": []string{"job.yaml"}, "SentPatterns": map[string]bool{"*.sh": true},
+		}))
+		p.hooks.Review = nil
+		if got := p.download(j); !slices.Equal(got, []string{"missing:report.csv"}) {
+			p.T.Errorf("got %q", got)
+		}
+	})
 }
 
 func TestWhenAMentionedFileIsARisk(t *testing.T) {
 	returned, mention := record.Outcome{Files: []record.File{{Path: "report.csv"}}}, []string{"missing:report.csv"}
 	for name, test := range map[string]struct {
-		last     gridtest.Result // The other unit is observed, and misses nothing.
+		last     gridtest.Result // The other unit returns nothing.
 		combined *results.Result
 		want     []string
 	}{
-		"a unit is not observed":           {want: mention},
-		"a unit is partly observed":        {last: gridtest.Result{Observation: jobs.Observation{Partial: true}.Encode()}, want: mention},
-		"all units are observed":           {last: gridtest.Result{Observation: missed()}},
-		"the combine step is not observed": {last: gridtest.Result{Observation: missed()}, combined: &results.Result{}, want: mention},
-		"a unit returns it":                {last: gridtest.Result{Outcome: returned}},
-		"the combine step returns it":      {combined: &results.Result{Outcome: returned}},
-		"a unit is open":                   {last: gridtest.Result{Takes: time.Hour}},
-		"the combine step looks for it": {
-			combined: &results.Result{Observation: missed("report.csv")},
-			want:     []string{"the combine step looked for report.csv, which is here but was not sent", "missing:report.csv"},
-		},
+		"no unit returns it":          {want: mention},
+		"nor does the combine step":   {combined: &results.Result{}, want: mention},
+		"a unit returns it":           {last: gridtest.Result{Outcome: returned}},
+		"the combine step returns it": {combined: &results.Result{Outcome: returned}},
+		"a unit is open":              {last: gridtest.Result{Takes: time.Hour}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inProject(t, func(p *project) {
 				j := p.submitNative(2, func(u gridtest.Unit) gridtest.Result {
-					return []gridtest.Result{{Observation: missed()}, test.last}[u.Number]
+					return []gridtest.Result{{}, test.last}[u.Number]
 				})
 				if test.combined != nil {
 					p.hooks.Combine = func(context.Context, *results.Folder) (*deliver.Combined, error) {
@@ -116,7 +97,7 @@ func TestWhenAMentionedFileIsARisk(t *testing.T) {
 				time.Sleep(time.Minute)
 				p.options.Wait, p.options.Partial = false, true
 				for i := range 2 {
-					if got := p.download(j, func() {}); !slices.Equal(got, test.want) {
+					if got := p.download(j); !slices.Equal(got, test.want) {
 						p.T.Errorf("download %d: %q", i, got)
 					}
 				}
@@ -139,7 +120,7 @@ func TestOneReportAmongManyHarmlessOnesIsARisk(t *testing.T) {
 			return result
 		})
 		p.options.AcceptRisks = []string{"missing:report.csv"}
-		if got := p.download(j, func() {}); !slices.Equal(got, []string{"missing:calib.json"}) {
+		if got := p.download(j); !slices.Equal(got, []string{"missing:calib.json"}) {
 			p.T.Errorf("got %q", got)
 		}
 	})

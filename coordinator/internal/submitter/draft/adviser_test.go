@@ -15,8 +15,7 @@ import (
 )
 
 func TestAMissingFileGetsOneRemedy(t *testing.T) {
-	var stderr strings.Builder
-	a, advice := NewAdviser(FileForm, func(n notice.Notice) { fmt.Fprintln(&stderr, n) }), Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
+	a, advice := NewAdviser(FileForm, nil), Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
 	if got := a.FailureHint(advice); !strings.Contains(got, `add it to inputs, or add "d" to folders`) {
 		t.Errorf("for a job.yaml: %q", got)
 	}
@@ -24,14 +23,12 @@ func TestAMissingFileGetsOneRemedy(t *testing.T) {
 	if got := a.FailureHint(advice); got != "not sent: send it with --input" {
 		t.Errorf("for a one-line job: %q", got)
 	}
-	for range 2 {
-		a.WarnOfLacking(&unsent.Lacking{Observed: []unsent.Missing{{Kind: unsent.File, Name: "d/a"}}})
+	risks := a.RisksOf("the units did not have", []unsent.Missing{{Kind: unsent.File, Name: "d/a"}}, risk.Accepted{})
+	if len(risks) != 1 || strings.Count(risks[0].Hint, "--input d/a") != 1 {
+		t.Errorf("got %v", risks)
 	}
 	if got := a.FailureHint(advice); got != "" {
 		t.Errorf("the remedy is repeated: %q", got)
-	}
-	if got := stderr.String(); strings.Count(got, "--input d/a") != 1 {
-		t.Errorf("got %q", got)
 	}
 }
 
@@ -47,8 +44,8 @@ func TestAMissingFolderGetsARemedyThatTheJobCanUse(t *testing.T) {
 	}
 }
 
-// Sending only the files of the observed units would end the warning, but not the fault.
-func TestRemedyPrefersTheGlobThatCoversObservedFiles(t *testing.T) {
+// Sending only the files that some units have reported would end the risk, but not the fault.
+func TestRemedyPrefersTheGlobThatCoversReportedFiles(t *testing.T) {
 	var missing []unsent.Missing
 	for _, name := range []string{"data/a.wt", "rate.txt", "data/b.wt", "data/*.wt"} {
 		missing = append(missing, unsent.Missing{Kind: unsent.File, Name: name})

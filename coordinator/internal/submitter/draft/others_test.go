@@ -2,7 +2,6 @@ package draft
 
 import (
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -78,25 +77,6 @@ func TestAScriptKeepsItsAnswerWhenItCallsAnother(t *testing.T) {
 	inFolderWith(t, map[string]string{"run.sh": ". ./lib.sh; python a.py", "lib.sh": "", "a.py": ""})
 	if got := ownCodeOf(checked(t, "command: sh run.sh\nunits: 1").Spec); got != "run.sh" {
 		t.Errorf("got %q", got)
-	}
-}
-
-func TestTrialRunsAreSkippedIfNothingStaysAtHome(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("this system ignores the case of names")
-	}
-	inFolderWith(t, map[string]string{"run.sh": "true", "a.ini": "", "data/1": "", "data/2": ""})
-	for keys, want := range map[string]bool{
-		"units: 2":                                    false,
-		"units: 2\ninputs: [a.ini, data]":             true,
-		"units: 2\nsend_folder: true":                 true,
-		"units: 2\nsend_folder: true\nstdin: a.ini":   false,
-		"units: {files: data/1}\nsend_folder: true":   true,
-		"units: {files: 'data/*'}\nsend_folder: true": false,
-	} {
-		if got := checked(t, "command: sh run.sh\n"+keys).Spec.Job.Unobserved; got != want {
-			t.Errorf("%q: skipped: %t", keys, got)
-		}
 	}
 }
 

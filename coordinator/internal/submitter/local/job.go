@@ -108,7 +108,7 @@ type Result struct {
 	file *executor.SpooledOutcome
 }
 
-// Try runs a unit once. configure can change how the executor runs it.
+// Try runs a unit once. output is optional; see executor.Unit.Output.
 func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func(data []byte, stderr bool)) (_ *Result, err error) {
 	unit, release, err := j.Unit(ctx, n)
 	if err != nil {

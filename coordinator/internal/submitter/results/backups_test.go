@@ -44,9 +44,9 @@ func expectBackups(t *testing.T, b *undo.Backups, files int, want map[string]str
 func TestCollectSavesWhatItReplacesOrRemoves(t *testing.T) {
 	c := newCollector(t)
 	t.Chdir(c.target)
-	c.options.Replace, c.options.Rewritten = true, []string{"mine", "new"}
+	c.options.Replace = true
 	c.write("mine", "0")
-	c.collect(Collected{Files: 5, Rewritten: "mine"}, "mine=1 new=1 delivered=1 same=1 d/stale=1")
+	c.collect(Collected{Files: 5}, "mine=1 new=1 delivered=1 same=1 d/stale=1")
 	c.collect(Collected{Files: 4, Removed: 1}, "mine=1 new=1 delivered=2 same=1")
 	expectBackups(t, c.f.job.Backups, 3, map[string]string{"mine": "0", "delivered": "1", "d/stale": "1"})
 }

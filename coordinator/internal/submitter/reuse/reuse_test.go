@@ -1,6 +1,8 @@
 package reuse
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -285,19 +287,23 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// In a JSON string, each of these bytes would take six, and invalid UTF-8 would change.
-func TestAnyObservationIsRestoredWithItsResult(t *testing.T) {
-	for _, observation := range []string{"", `{"missing":["a"]}`, strings.Repeat("\x00", jobs.MaxObservation), strings.Repeat("\xff<", jobs.MaxObservation/2)} {
-		p, saved := newProject(t, 1), resultOf(0)
-		saved.Observation = observation
-		p.selectUnits(perFile).Save(0, saved)
-		j, got := p.selectUnits(perFile), "not restored"
-		row, err := j.Restore(0, Destination{Put: func(_ uint64, r *results.Result) error {
-			got = r.Observation
-			return nil
-		}})
-		if err != nil || j.Reused() != 1 || got != observation || row.Digest != saved.Outcome.Digest() {
-			t.Errorf("%.20q came back as %.20q in %+v, %v", observation, got, row, err)
-		}
+// Earlier releases have saved up to 2,800 bytes of a trial run's observation in the trailer.
+func TestResultWithAnObservationIsRestored(t *testing.T) {
+	p, saved := newProject(t, 1), resultOf(0)
+	first := p.selectUnits(perFile)
+	first.Save(0, saved)
+	paths, err := filepath.Glob(filepath.Join(first.store.Dir, "results", "*", "*"))
+	must(t, err)
+	entry, err := os.ReadFile(paths[0])
+	must(t, err)
+	end := len(entry) - lengthSize
+	field := `,"Observation":"` + base64.StdEncoding.EncodeToString(make([]byte, 2800)) + `"`
+	length := binary.BigEndian.Uint32(entry[end:]) + uint32(len(field))
+	must(t, os.WriteFile(paths[0], binary.BigEndian.AppendUint32(append(entry[:end-1], field+"}"...), length), 0o600))
+
+	j := p.selectUnits(perFile)
+	row, err := j.Restore(0, Destination{Put: func(uint64, *results.Result) error { return nil }})
+	if err != nil || j.Reused() != 1 || row.Digest != saved.Outcome.Digest() {
+		t.Errorf("got %+v, %v", row, err)
 	}
 }

@@ -3,7 +3,6 @@ package serve
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -24,13 +23,13 @@ func TestCollectNamesTheBackupOfAReplacedFile(t *testing.T) {
 	t.Chdir(into)
 	withLocalSession(t, func(s *session, _ *sleepers) {
 		collect := func(file string) event {
-			return s.ask(request{Request: requestCollect, Path: folderWith(s.t, file), Into: into, Replace: true, Rewritten: []string{"a", "b"}}, "answer")
+			return s.ask(request{Request: requestCollect, Path: folderWith(s.t, file), Into: into, Replace: true}, "answer")
 		}
 		replaced := collect("a=new")
-		if old, err := os.ReadFile(filepath.Join(replaced.Backups, "a")); string(old) != "old" || !strings.Contains(replaced.Warning, `looked for "a"`) {
+		if old, err := os.ReadFile(filepath.Join(replaced.Backups, "a")); string(old) != "old" {
 			s.t.Errorf("the backup is %q, %v, after %+v", old, err, replaced)
 		}
-		if added := collect("b=new"); added.Backups != "" || added.Warning != "" {
+		if added := collect("b=new"); added.Backups != "" {
 			s.t.Errorf("a new file gave %+v", added)
 		}
 	})

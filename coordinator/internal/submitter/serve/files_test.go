@@ -86,26 +86,15 @@ func TestReviewRequest(t *testing.T) {
 		return text
 	}
 	withLocalSession(t, func(s *session, _ *sleepers) {
-		dir := filepath.Join(folderWith(s.t, "secret", "p/a.ini", "p/out.txt", "p/c.cal", "p/data/1.csv", "p/data/2.csv"), "p")
+		dir := filepath.Join(folderWith(s.t, "p/a.ini", "p/out.txt", "p/c.cal"), "p")
 		mentioned := []unsent.Missing{{Name: "a.ini", MayBeOutput: "a.ini"}, {Name: "out.txt", MayBeOutput: "out.txt"}}
-		for _, c := range []struct{ observation, observed, unsettled string }{
-			{`{}`, "", ""},
-			{`{"missing": ["c.cal", "absent"], "listed": [{"folder": "data", "seen": {".csv": 1}}]}`, "c.cal data/*.csv ", ""},
-			{`{"missing": ["c.cal"], "partial": true}`, "c.cal ", "a.ini "},
-			{`{"missing": ["../secret", "/etc", "", "\u0000"], "listed": [{"folder": ".."}]}`, "", ""},
-			{"", "", "a.ini "},
-			{`{"missing": 1}`, "", "a.ini "},
-			{`{"missing": ["c.cal"]}` + strings.Repeat(" ", 3000), "", "a.ini "},
-		} {
-			text, err := json.Marshal(work{Dir: dir, Subject: "a call", Observation: c.observation, Written: []string{"out.txt"}, Mentioned: mentioned})
-			if err != nil {
-				s.t.Fatal(err)
-			}
-			e := s.ask(request{Request: requestReview, Path: filepath.Join(folderWith(s.t, "unit="+string(text)), "unit")}, "answer")
-			if names(e.Observed) != c.observed || names(e.Unsettled) != c.unsettled || names(e.Mentioned) != "a.ini " ||
-				c.observed != "" && !strings.HasPrefix(e.Observed[0].Reason, "a call looked for c.cal") {
-				s.t.Errorf("%.100s: observed %v, unsettled %v, mentioned %v", c.observation, e.Observed, e.Unsettled, e.Mentioned)
-			}
+		text, err := json.Marshal(work{Dir: dir, Stderr: "cat: c.cal: No such file", Written: []string{"out.txt"}, Mentioned: mentioned})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		e := s.ask(request{Request: requestReview, Path: filepath.Join(folderWith(s.t, "unit="+string(text)), "unit")}, "answer")
+		if names(e.Mentioned) != "a.ini " || names(e.Reported) != "c.cal " {
+			s.t.Errorf("mentioned %v, reported %v", e.Mentioned, e.Reported)
 		}
 		files := folderWith(s.t, "bad=[", "empty={}")
 		for _, name := range []string{"bad", "empty", "absent"} {

@@ -34,7 +34,6 @@ func (p *sleepers) Run(ctx context.Context, _ *executor.Program, u *executor.Uni
 	}
 	text := []byte(strings.Join(u.Args, " "))
 	r.Outcome = record.Outcome{Stdout: text, Files: []record.File{{Path: "value", Data: text}}}
-	r.Observation = "seen by " + string(text)
 	switch string(text) {
 	case "bad1":
 		r.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: "late"}
@@ -59,9 +58,6 @@ func TestLocalResults(t *testing.T) {
 		for unit, e := range s.finish("a", "incomplete", 2, 1) {
 			if want := fmt.Sprint("bad", unit); s.file(e, "stdout") != want || s.file(e, "out/value") != want || (e.Failure != nil) != (unit == 1) {
 				s.t.Errorf("%+v", e)
-			}
-			if e.Observation != fmt.Sprint("seen by bad", unit) {
-				s.t.Errorf("unit %d has the observation %q", unit, e.Observation)
 			}
 		}
 		s.close("a", requestAck)

@@ -50,8 +50,7 @@ type event struct {
 	Files, Unsent    []string
 	Whole            bool
 
-	Observation                    string
-	Observed, Unsettled, Mentioned []unsent.Missing
+	Mentioned, Reported []unsent.Missing
 
 	Template string
 	Named    []uint64 `json:"named_units"`

@@ -21,7 +21,4 @@ func TestAGlobThatCoversAPasswordIsTooBroad(t *testing.T) {
 	if len(found) != len(want) {
 		t.Errorf("found %+v", found)
 	}
-	if got := (&Review{Dir: dir}).observedFile("conf/db.yaml", ""); got.Kind != Private {
-		t.Errorf("a PC has named the file, and it became %+v", got)
-	}
 }

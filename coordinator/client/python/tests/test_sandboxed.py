@@ -1,4 +1,4 @@
-"""Calls run in the real sandbox, which observes the files that they look for."""
+"""Calls run in the real sandbox."""
 
 import contextlib
 import importlib.util
@@ -15,12 +15,11 @@ from pathlib import Path
 from unittest import mock
 
 import idlegrid
-from idlegrid._unsent import Unsent
 from fake_grid import ProjectTest
 
 
-@unittest.skipUnless(sys.platform == "linux" and shutil.which("gridctl"), "trial runs need gridctl and Linux")
-class Observed(ProjectTest):
+@unittest.skipUnless(sys.platform == "linux" and shutil.which("gridctl"), "the sandbox needs gridctl and Linux")
+class Sandboxed(ProjectTest):
     @classmethod
     def setUpClass(cls):
         cache = cls.enterClassContext(tempfile.TemporaryDirectory())
@@ -49,18 +48,6 @@ class Observed(ProjectTest):
                     print(error, file=stderr)
         return stderr.getvalue().partition("idlegrid: earlier in this run")[0]
 
-    def test_computed_names_give_one_warning(self):
-        source, files = "def f(path): return path.with_suffix('.cal').exists()", ["x.dat", "x.cal", "y.dat", "y.cal"]
-        shown = self.warnings_of(source, Path("x.dat"), Path("y.dat"), files=files)
-        self.assertIn('a call looked for x.cal, which is here but was not sent: use inputs=["x.cal"]', shown)
-        self.assertEqual(shown.count("warning"), 1)
-        self.assertEqual(self.warnings_of(source, Path("x.dat"), inputs=["*.cal"]), "")
-
-    def test_only_the_first_round_is_observed(self):
-        with mock.patch.object(Unsent, "review", autospec=True, side_effect=Unsent.review) as review:
-            self.assertEqual(self.warnings_of("def f(n): return os.path.exists(f'absent{n}')", 1, 2, 3), "")
-        self.assertEqual([call.args[2] for call in review.call_args_list], ['{"missing":["absent1"]}', "", ""])
-
     def test_files_that_stay_at_home_with_the_folder_are_risks(self):
         for expression, name in ("os.path.exists('.env')", ".env"), ("len(list(Path().glob('logs/*.log')))", "logs/*.log"):
             source = f"def f(_): return {expression}"
@@ -69,24 +56,18 @@ class Observed(ProjectTest):
             self.assertIn(f'use inputs=["{name}"]', shown)
             self.assertEqual(self.warnings_of(source, 1, send_folder=True, inputs=[name]), "")
 
-    def test_a_folder_is_listed_through_a_variable(self):
-        shown = self.warnings_of("def f(path): return len(list(path.parent.glob('*.csv')))", Path("data/a.csv"), files=["data/a.csv", "data/b.csv"])
-        self.assertIn('a call listed data/, and saw 1 of its 2 files: use inputs=["data/*.csv"]', shown)
-
     def test_another_program_looks_for_a_file(self):
-        self.assertIn("looked for a.ini", self.warnings_of("def f(name): return os.system(f'cat {name}.ini')", "a", files=["a.ini"]))
+        shown = self.warnings_of("def f(name): return os.system(f'cat {name}.ini')", "a", files=["a.ini"])
+        self.assertEqual(self.risks, ["missing:a.ini"], shown)
 
     def test_a_failed_write_does_not_offer_to_send_its_folder(self):
         shown = self.warnings_of("def f(name): return os.system(f'date >.{name}/a.txt')", "cache", files=[".cache/old.txt"])
-        self.assertIn("a call could not write into .cache/, which is here but not in the unit: create the folder in the function", shown)
+        self.assertIn("create the folder in the function", shown)
         self.assertNotIn("inputs=[", shown)
 
     def test_the_output_of_an_earlier_run_is_not_missing(self):
         source = "def f(_):\n    os.makedirs('res', exist_ok=True)\n    for name in ('out.txt', 'res/a.txt'): Path(name).write_text('1')"
         self.assertEqual(self.warnings_of(source, 1, 2, files=["out.txt", "res/a.txt", "res/b.txt"]), "")
-
-    def test_a_mentioned_file_that_no_call_uses_is_not_missing(self):
-        self.assertEqual(self.warnings_of("def f(is_used): return is_used and open('a.ini').read()", False, files=["a.ini"]), "")
 
     def test_imports_and_the_runner_lack_nothing(self):
         for name in ("helper", "unused", "tools/__init__", "tools/a", "tools/b", "space/one/a", "space/two/a"):
@@ -94,11 +75,6 @@ class Observed(ProjectTest):
         source = "import helper, tools.a\ndef f(path):\n    import space.one.a, decimal\n    return helper.__name__, tools.a.__name__, path.read_text()"
         files = ["data/a.csv", "data/b.csv", "tools/x.csv", "tools/y.csv", "packages/a", "shared/a", "changes/a", "results.bin"]
         self.assertEqual(self.warnings_of(source, Path("data/a.csv"), files=files), "")
-
-    def test_a_later_call_lacks_the_file_of_an_earlier_one(self):
-        source = "def f(_):\n    with contextlib.suppress(OSError): return open('b.txt').read()\n    Path('b.txt').write_text('x')"
-        self.assertEqual(self.warnings_of("import contextlib\n" + source, 1), "")
-        self.assertIn("looked for b.txt", self.warnings_of("import contextlib\n" + source, 1))
 
     def test_a_later_call_appends_to_the_file_of_an_earlier_one(self):
         self.assertIn("b.txt", self.warnings_of("def f(_):\n    with open('b.txt', 'a') as log: log.write('x')", 1, 2))
@@ -139,7 +115,6 @@ class Observed(ProjectTest):
     def test_an_earlier_result_that_calls_look_for_is_not_lost(self):
         source = "def f(n):\n    path = Path('tally', f'{n}.txt')\n    path.write_text((path.read_text() if path.exists() else '') + 'x')"
         shown = self.warnings_of(source, 1, files=["tally/1.txt", "tally/2.txt"])
-        self.assertIn('looked for "tally/1.txt"', shown)
         self.assertIn("replace_files=True overwrites it, but if calls read or append to it, also add it to inputs=", shown)
         backups = Path(re.findall("kept for a week in (.*)", self.warnings_of(source, 1, 2, replace_files=True))[0])
         self.assertEqual([path.read_text() for path in backups.rglob("tally/*")], ["1", "1"])

@@ -12,8 +12,8 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// TestObservedScripts runs the scripts whose units are observed in real sandboxes, on this machine and on a grid.
-func TestObservedScripts(t *testing.T) {
+// TestSandboxedScripts runs the scripts whose units run in real sandboxes, on this machine and on a grid.
+func TestSandboxedScripts(t *testing.T) {
 	testenv.Slow(t)
 	notShort(t)
 	grid := ctl.NewGridWith(t, func(_ int, pool *executor.Pool, o *agent.Options) {
@@ -22,5 +22,5 @@ func TestObservedScripts(t *testing.T) {
 		}
 		o.Runner, o.Native = pool, func() error { return nil }
 	})
-	testscript.Run(t, gridParams(t, grid, testscript.Params{Dir: filepath.Join("testdata", "observed")}))
+	testscript.Run(t, gridParams(t, grid, testscript.Params{Dir: filepath.Join("testdata", "sandboxed")}))
 }
