@@ -56,7 +56,8 @@ class Returned:
         self._withhold(changes.files, project, dict.fromkeys(names := _names_in(changes), ""), flush_now=False)
         return str(self._kept / str(self._count)) if names else ""
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput) -> tuple[list[str], list[Notice]]:
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None,
+                find_input: FindInput) -> tuple[list[str], list[Notice]]:
         """Copy a unit's files into the project's folder. Return their names, and the evidence that the folder is not as after a run here.
 
         submitted is the time of its first call.
