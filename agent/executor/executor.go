@@ -123,6 +123,8 @@ type File struct {
 	Size   int64
 	// Executable lets native units execute the file. Source needs no execute permission.
 	Executable bool
+	// PrefersCopy makes one of Program.Inputs a copy instead of a hard link, as a small file of Unit.Inputs is.
+	PrefersCopy bool
 	// Digest, unless zero, lets the pool detect damage to the file. Run then returns ErrSource instead of a result.
 	Digest jobs.Digest
 }

@@ -210,7 +210,7 @@ func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, exten
 	for _, f := range inputs {
 		err := stage.AddInput(sandbox.Input{
 			Source: locate(sandbox.Source{Path: f.Source, Digest: f.Digest}), Name: f.Path, Size: f.Size,
-			Executable: f.Executable || isCommand(f.Path, command),
+			Executable: f.Executable || isCommand(f.Path, command), PrefersCopy: f.PrefersCopy,
 		})
 		if err != nil {
 			return "", stagingError(err)

@@ -244,7 +244,10 @@ func (fetch Fetch) files(ctx context.Context, inputs []manifest.Input) ([]execut
 	}
 	files := make([]executor.File, len(inputs))
 	for i, in := range inputs {
-		files[i] = executor.File{Path: in.Path, Source: *sources[in.Blob], Size: in.Blob.Size, Executable: in.Executable, Digest: in.Blob.Digest}
+		files[i] = executor.File{
+			Path: in.Path, Source: *sources[in.Blob], Size: in.Blob.Size, Executable: in.Executable, Digest: in.Blob.Digest,
+			PrefersCopy: in.Role == manifest.RolePerUnit,
+		}
 	}
 	return files, nil
 }

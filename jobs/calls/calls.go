@@ -53,6 +53,8 @@ type Call struct {
 	Script   string   // the file of the job's folder that runs; with no Language, it is a compiled program
 	Module   string   // of python -m
 	Code     string   // of python -c, Rscript -e or a here-document; it may have Unknown parts
+	// ProgramFile is the value of awk's -f. Unlike a Script, it is not read.
+	ProgramFile string
 	// Dir is the working directory of Python or R. It is empty if it is unknown, or outside the job's folder.
 	Dir string
 	// PythonPath has the folders of $PYTHONPATH that are in the job's folder, separated by colons.

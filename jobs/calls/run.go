@@ -113,7 +113,7 @@ func (r *reader) start(words []string, isShebang bool) {
 			return
 		}
 	}
-	r.add(Call{Program: program})
+	r.add(Call{Program: program, ProgramFile: r.awkProgram(words)})
 	_, isWrapper := wrappers[programName(program)]
 	if isWrapper {
 		words = r.withResolvedOptions(words)
@@ -130,6 +130,20 @@ func (r *reader) start(words []string, isShebang bool) {
 	case !isWrapper && takesCommands(program):
 		r.checkArguments(words[1:])
 	}
+}
+
+// awkProgram returns the first file from which a call of awk reads its program, or "".
+func (r *reader) awkProgram(words []string) string {
+	const fileOptions = "-f -E --file --exec"
+	for i := 1; i < len(words) && strings.HasSuffix(programName(words[0]), "awk"); i++ {
+		if !strings.HasPrefix(words[i], "-") {
+			continue
+		}
+		if option, value, _ := readOption(words, i, fileOptions+" -F -v"); isListed(option, fileOptions) {
+			return display(value)
+		}
+	}
+	return ""
 }
 
 // searchPath returns the path of a program in a local folder that the script has put on PATH, or else its name.

@@ -128,7 +128,7 @@ func addFile(build *manifest.Build, path string, data []byte) (jobs.Blob, error)
 // perUnitBlobs reports for each blob in a job's input list whether only some units need it.
 func perUnitBlobs(build *manifest.Build) (map[jobs.Blob]bool, error) {
 	perUnit := map[jobs.Blob]bool{}
-	if build.Manifest.Inputs.IsZero() {
+	if build.Manifest.Inputs.IsZero() || build.Manifest.SharesUnitFiles() {
 		return perUnit, nil
 	}
 	encoded, err := build.ReadBlob(build.Manifest.Inputs)

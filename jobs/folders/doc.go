@@ -25,12 +25,12 @@
 //   - An earlier run of the same job has created it. That does not apply to a folder at the top whose name the code contains, unless
 //     such a statement may mean it.
 //
-// Job.Named, Job.Others, TopLevel and Job.RunsPartlyAtHome make exceptions to all three. If the code names a folder that stays absent, it still has its
+// Job.Named, Job.Others and Job.RunsPartlyAtHome make exceptions to all three. If the code names a folder that stays absent, it still has its
 // subfolders examined, and exists if one of those does.
 //
 // # Limits
 //
-// The names may take MaxBytes. Mentioned folders come first, then those of Job.Unmentioned, then subfolders, and then Job.Others, the
+// The names may take MaxBytes. Mentioned folders come first, then empty ones, then subfolders, and then Job.Others, the
 // shallowest first. The search for subfolders ends at four times that size. A folder counts as empty if it has fewer than eight entries,
 // each of them hidden or __pycache__.
 package folders

@@ -23,18 +23,6 @@ type Code struct {
 	Shell string
 }
 
-// Unmentioned selects folders that the units get although the job does not mention them.
-type Unmentioned int
-
-// The values of Unmentioned. Each includes the one before.
-const (
-	NoOthers Unmentioned = iota
-	// EmptyOnes are the empty folders at the top, and in the folders that the code mentions.
-	EmptyOnes
-	// TopLevel are all visible folders at the top. They exist even if the job seems to create them.
-	TopLevel
-)
-
 // Delivery is the effect that gridctl's deliveries have had on a folder.
 type Delivery int
 
@@ -54,7 +42,8 @@ type Job struct {
 	// RunsPartlyAtHome is set if a statement of Scripts may run only on the submitter's computer, as in the module of a Python call. A
 	// folder whose name the code contains then always exists.
 	RunsPartlyAtHome bool
-	Unmentioned      Unmentioned
+	// AddsEmptyOnes also selects the empty folders at the top, and in the folders that the code mentions.
+	AddsEmptyOnes bool
 
 	Named     []string        // folders that the units get anyway
 	HasInputs map[string]bool // folders that exist in some units because of their files
@@ -74,7 +63,6 @@ type Reason int
 const (
 	Mentioned Reason = iota
 	InInput
-	AtTop
 	Empty
 	Subfolder
 	Other
@@ -82,9 +70,7 @@ const (
 
 // String returns a phrase for users.
 func (r Reason) String() string {
-	return [...]string{
-		"mentioned by the job", "an empty folder of the inputs", "in the job's folder", "an empty folder", "in a mentioned folder", "in the job's folder",
-	}[r]
+	return [...]string{"mentioned by the job", "an empty folder of the inputs", "an empty folder", "in a mentioned folder", "in the job's folder"}[r]
 }
 
 // Folder is a selected folder.
@@ -95,7 +81,7 @@ type Folder struct {
 
 // Selection is the result of Select.
 type Selection struct {
-	// Folders are sorted by path. They omit Job.Named, and the folders that exist because of their files or subfolders, except TopLevel.
+	// Folders are sorted by path. They omit Job.Named, and the folders that exist because of their files or subfolders.
 	Folders []Folder
 	// Omitted is the first folder for which there was no room, or "".
 	Omitted string
@@ -204,9 +190,7 @@ func (s *selector) examine(parent candidate, e fs.DirEntry) (c candidate, ok boo
 		}
 	case !e.IsDir():
 		return c, false
-	case s.isTopLevel(c.Path):
-		c.Reason = AtTop
-	case s.Unmentioned >= EmptyOnes && parent.isInCode && s.isEmpty(c.Path):
+	case s.AddsEmptyOnes && parent.isInCode && s.isEmpty(c.Path):
 		c.Reason = Empty
 	default:
 		return c, false
@@ -221,10 +205,6 @@ func (s *selector) isEnvironment(dir string) bool {
 	return (!s.HasInputs[dir] || path.Dir(dir) == ".") && IsEnvironment(s.FS, dir)
 }
 
-func (s *selector) isTopLevel(name string) bool {
-	return s.Unmentioned == TopLevel && !strings.Contains(name, "/") && !strings.HasPrefix(name, ".")
-}
-
 func (s *selector) isEmpty(dir string) bool {
 	return !s.HasInputs[dir] && (IsEmpty(s.FS, dir) || s.DeliveryOf(dir) == Filled)
 }
@@ -234,7 +214,7 @@ func (s *selector) staysAbsent(c candidate) bool {
 	m, name := s.mentions(), path.Base(c.Path)
 	mayBeMeant := m.createsComputed || c.isCreatedIn
 	switch {
-	case s.HasInputs[c.Path], s.isNamed[c.Path], s.isTopLevel(c.Path), s.RunsPartlyAtHome && c.isInCode:
+	case s.HasInputs[c.Path], s.isNamed[c.Path], s.RunsPartlyAtHome && c.isInCode:
 		return false
 	case m.creatingOf(name)&created != 0, (mayBeMeant || !c.isInCode || c.Path != name) && s.DeliveryOf(c.Path) == Created:
 		return true
@@ -265,14 +245,8 @@ const searchFactor = 4
 
 // fit sets Folders to as many of the found ones as have room.
 func (s *selector) fit() {
-	priority := func(f Folder) Reason {
-		if s.HasInputs[f.Path] { // The units that have files in it get it anyway.
-			return Other + 1
-		}
-		return f.Reason
-	}
-	s.found = slices.DeleteFunc(s.found, func(f Folder) bool { return s.HasInputs[f.Path] && !s.isTopLevel(f.Path) })
-	slices.SortStableFunc(s.found, func(a, b Folder) int { return cmp.Compare(priority(a), priority(b)) })
+	s.found = slices.DeleteFunc(s.found, func(f Folder) bool { return s.HasInputs[f.Path] })
+	slices.SortStableFunc(s.found, func(a, b Folder) int { return cmp.Compare(a.Reason, b.Reason) })
 	kept, isSeen, room := map[string]Folder{}, map[string]bool{}, s.Room
 	for _, f := range s.found {
 		if isSeen[f.Path] || s.isNamed[f.Path] {
@@ -280,19 +254,15 @@ func (s *selector) fit() {
 		}
 		isSeen[f.Path] = true
 		parent := path.Dir(f.Path)
-		_, replacesParent := kept[parent]
-		if replacesParent = replacesParent && !s.isTopLevel(parent); replacesParent {
+		if _, isKept := kept[parent]; isKept { // The folder implies its parent.
 			room += Size(parent)
 		}
 		if room -= Size(f.Path); room < 0 {
-			if !s.HasInputs[f.Path] {
-				s.Omitted = f.Path
-			}
+			s.Omitted = f.Path
 			break
 		}
-		if kept[f.Path] = f; replacesParent {
-			delete(kept, parent)
-		}
+		kept[f.Path] = f
+		delete(kept, parent)
 	}
 	s.Folders = slices.SortedFunc(maps.Values(kept), func(a, b Folder) int { return strings.Compare(a.Path, b.Path) })
 }

@@ -22,7 +22,6 @@ type Definition struct {
 	Env          []EnvVar
 	Packages     PackageList
 	Inputs       []string
-	Folders      []string
 	Group        string
 	Memory       string
 	Timeout      string
@@ -109,7 +108,6 @@ func (d *Definition) keys() []key {
 	return withoutEmpty(append(keys, []key{
 		{"inputs", d.Inputs},
 		{"send_folder", sendFolder},
-		{"folders", d.Folders},
 		{"group", d.Group},
 		{"memory", d.Memory},
 		{"timeout", d.Timeout},

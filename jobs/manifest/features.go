@@ -21,6 +21,7 @@ const (
 	featureCompanions      = "companions"   // see Input.CompanionOf
 	featureRestartFiles    = "restart-files"
 	featureRegion          = "region" // see Manifest.Region and Manifest.Needs
+	featureSharedUnitFiles = "shared-unit-files"
 
 	// Only stored jobs name these. An unknown name would make such a job unsupported, and change its seeds.
 	featureRedirect      = "redirect"
@@ -30,6 +31,9 @@ const (
 
 // HasRestartFiles reports whether a built job has RestartFiles. The public manifest of a confidential job omits their names.
 func (m *Manifest) HasRestartFiles() bool { return slices.Contains(m.Features, featureRestartFiles) }
+
+// SharesUnitFiles reports whether every unit also gets the inputs with RolePerUnit. They keep that role, because the seeds depend on it.
+func (m *Manifest) SharesUnitFiles() bool { return slices.Contains(m.Features, featureSharedUnitFiles) }
 
 // knownFeatures reports for each feature of this build whether the job uses it.
 func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
@@ -53,6 +57,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureCompanions:      slices.ContainsFunc(inputs, func(in Input) bool { return in.CompanionOf != "" }),
 		featureRestartFiles:    len(m.RestartFiles) > 0,
 		featureRegion:          m.dependsOnRegion(),
+		featureSharedUnitFiles: m.SharesUnitFiles(),
 	}
 }
 

@@ -24,10 +24,7 @@ type emptyFolder struct {
 
 // folders decides which folders exist in a unit without any input: those that job.yaml names, and those that package folders selects.
 func (l *loader) folders(f yamlfile.Field) {
-	job := folders.Job{FS: l.dir.root.FS(), Unmentioned: folders.EmptyOnes, Others: l.otherFolders}
-	if l.options.TopLevelFolders {
-		job.Unmentioned = folders.TopLevel
-	}
+	job := folders.Job{FS: l.dir.root.FS(), AddsEmptyOnes: true, Others: l.otherFolders}
 	if deliveryOf := l.options.DeliveryOf; deliveryOf != nil {
 		job.DeliveryOf = func(name string) folders.Delivery { return deliveryOf(l.spec, name) }
 	}

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,11 +21,14 @@ func (l *loader) otherFiles(f yamlfile.Field) {
 	if len(l.Problems) > 0 || l.options.OtherFiles == nil {
 		return
 	}
-	var files []string
-	if files, l.otherFolders, l.abort = l.options.OtherFiles(l.spec, setting); l.abort != nil || len(files) == 0 {
+	var others Others
+	if others, l.abort = l.options.OtherFiles(l.spec, setting, l.filesOfSomeUnits()); others.SharesUnitFiles {
+		l.spec.Job.Features = append(l.spec.Job.Features, featureSharedUnitFiles)
+	}
+	if l.otherFolders = others.Folders; l.abort != nil || len(others.Files) == 0 {
 		return
 	}
-	for _, name := range files {
+	for _, name := range others.Files {
 		if l.isSent(name) || l.spec.split.has(name) {
 			continue
 		}
@@ -38,6 +42,14 @@ func (l *loader) otherFiles(f yamlfile.Field) {
 	imports.Project{IsFile: l.isSent, Read: l.readScript}.LoadedBy(l.scriptsNamedIn(l.linesThatMayRunScripts())...)
 	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
+}
+
+// filesOfSomeUnits returns the files that some units lack. It returns none for a split file, whose blocks are not files of the folder.
+func (l *loader) filesOfSomeUnits() []string {
+	if l.spec.split != nil || l.spec.Job.Units == 1 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(maps.Keys(l.perUnit)), func(name string) bool { return l.shared[name] != "" })
 }
 
 // linesThatMayRunScripts leaves out most comments, because a folder often has scripts that the code only refers to, such as setup.py.

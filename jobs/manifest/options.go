@@ -12,13 +12,18 @@ type Options struct {
 	Allow []string
 	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
 	Functions map[string]string
-	// TopLevelFolders gives the units all visible folders beside job.yaml; see folders.TopLevel.
-	TopLevelFolders bool
 	// DeliveryOf is that of folders.Job. The job has its name, command and calls by then.
 	DeliveryOf func(job *Spec, folder string) folders.Delivery
-	// OtherFiles returns the further files and folders of Spec.Dir that all units get. setting is the key send_folder, or nil. The job has
-	// its calls, outputs, group and Sources by then. Without the function, a job that sets the key to true is refused.
-	OtherFiles func(job *Spec, setting *bool) (files, folders []string, err error)
+	// OtherFiles chooses the rest of Spec.Dir that all units get. setting is the key send_folder, or nil. unitFiles are the user's files that
+	// differ between units, in any order. The job has its calls, outputs, group and Sources by then. Without the function, a job that sets
+	// the key to true is refused.
+	OtherFiles func(job *Spec, setting *bool, unitFiles []string) (Others, error)
+}
+
+// Others is the result of Options.OtherFiles.
+type Others struct {
+	Files, Folders  []string
+	SharesUnitFiles bool // see Manifest.SharesUnitFiles
 }
 
 // WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet

@@ -27,7 +27,7 @@ type Contents struct {
 
 	stored []manifest.Input // the input list, which differs from Inputs if they come from index
 	index  *manifest.Index  // nil: every input is a blob
-	common []manifest.Input // the entries of index that are not per-unit files
+	common []manifest.Input // the entries of index that all units need
 }
 
 // List reads a job's input list, which for a job with packed inputs names blobs rather than files. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
@@ -73,11 +73,19 @@ func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Con
 	}
 	c.Inputs = c.index.Inputs
 	for in := range c.AllInputs() {
-		if in.Role != manifest.RolePerUnit {
+		if c.roleOf(in) != manifest.RolePerUnit {
 			c.common = append(c.common, in)
 		}
 	}
 	return c, nil
+}
+
+// roleOf returns the role that an input has for the units.
+func (c *Contents) roleOf(in manifest.Input) manifest.Role {
+	if in.Role == manifest.RolePerUnit && c.Manifest.SharesUnitFiles() {
+		return manifest.RoleShared
+	}
+	return in.Role
 }
 
 // AllInputs yields the inputs in every role, sorted by path.
@@ -153,7 +161,7 @@ func (c *Contents) withRole(role manifest.Role, prefix string) (found []manifest
 		inputs = c.common
 	}
 	for _, in := range inputs {
-		if in.Role == role && strings.HasPrefix(in.Path, prefix) {
+		if c.roleOf(in) == role && strings.HasPrefix(in.Path, prefix) {
 			found = append(found, in)
 		}
 	}
@@ -203,7 +211,7 @@ func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable 
 	}
 	position := 0
 	for in := range p.AllInputs() {
-		if in.Role != manifest.RolePerUnit {
+		if p.roleOf(in) != manifest.RolePerUnit {
 			shared[in.Blob] = true
 		}
 		switch {

@@ -39,7 +39,7 @@ func perUnitBlobs(m *manifest.Manifest, inputs []manifest.Input) map[jobs.Blob]b
 	perUnit := map[jobs.Blob]bool{}
 	for _, in := range inputs {
 		only, seen := perUnit[in.Blob]
-		perUnit[in.Blob] = in.IsPerUnit() && (only || !seen)
+		perUnit[in.Blob] = in.IsPerUnit() && !m.SharesUnitFiles() && (only || !seen)
 	}
 	for _, b := range m.Blobs() {
 		perUnit[b] = false

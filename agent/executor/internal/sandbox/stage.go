@@ -52,6 +52,8 @@ type Input struct {
 	Name       string // slash-separated, relative to InputDir
 	Size       int64
 	Executable bool
+	// PrefersCopy lets a file of all units use the copyBudget.
+	PrefersCopy bool
 }
 
 // Stage is the agent's side of a sandbox's folder. It makes files of this machine visible in the sandbox.
@@ -61,6 +63,8 @@ type Stage struct {
 	current []string          // files and folders that Clear removes, in the order of creation
 	budget  int64             // what is left of copyBudget
 	source  sourceFile
+
+	hasSharedFiles bool // Keep has been called, so further files belong to one unit.
 
 	verifier *integrity.Verifier
 	// The staged files that have digests: those that stay for all units, and those that Clear removes.
@@ -79,7 +83,7 @@ func NewStage(parent string, verifier *integrity.Verifier) (*Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Stage{dir: dir, files: map[string]origin{".": {}, inputsPart: {}}, verifier: verifier}
+	s := &Stage{dir: dir, files: map[string]origin{".": {}, inputsPart: {}}, budget: copyBudget, verifier: verifier}
 	if err = errors.Join(os.MkdirAll(s.path(inputsPart), 0o700), os.Mkdir(filepath.Join(dir, writablePart), 0o700)); err == nil {
 		err = createProfile(dir)
 	}
@@ -102,7 +106,7 @@ func (s *Stage) AddInput(in Input) error {
 		return fmt.Errorf("%w: %q is not a clean relative path on this system", ErrPath, in.Name)
 	}
 	label := "input " + in.Name
-	size, err := s.add(path.Join(inputsPart, in.Name), label, in.Source, in.Executable)
+	size, err := s.add(path.Join(inputsPart, in.Name), label, in)
 	if errors.Is(err, fs.ErrExist) {
 		err = fmt.Errorf("%w: this system cannot tell its name from another", ErrPath)
 	}
@@ -122,15 +126,15 @@ func (s *Stage) AddPrivate(label string, source Source) (string, error) {
 		return "", nil
 	}
 	name := fmt.Sprint("file-", len(s.files))
-	_, err := s.add(name, label, source, false)
+	_, err := s.add(name, label, Input{Source: source})
 	return name, err
 }
 
-func (s *Stage) add(name, label string, source Source, executable bool) (size int64, err error) {
-	if err := s.source.use(source.Path); err != nil {
+func (s *Stage) add(name, label string, in Input) (size int64, err error) {
+	if err := s.source.use(in.Path); err != nil {
 		return 0, err
 	}
-	extent := cmp.Or(source.Extent, &Extent{Size: s.source.info.Size()})
+	extent := cmp.Or(in.Extent, &Extent{Size: s.source.info.Size()})
 	from := origin{s.source.path, extent.Offset}
 	if other, taken := s.files[name]; other == from {
 		return extent.Size, nil
@@ -141,9 +145,9 @@ func (s *Stage) add(name, label string, source Source, executable bool) (size in
 		return 0, err
 	}
 	target := s.path(name)
-	file, err := s.linkOrCopy(target, source.Digest, *extent, executable)
+	file, err := s.linkOrCopy(target, in, *extent)
 	s.record(name, from, err)
-	if err == nil && source.Digest != (jobs.Digest{}) {
+	if err == nil && in.Digest != (jobs.Digest{}) {
 		file.Expect(extent.CRC32C)
 		s.own.Members = append(s.own.Members, integrity.Member{File: file, Name: label, Path: target, Size: extent.Size})
 	}
@@ -152,23 +156,26 @@ func (s *Stage) add(name, label string, source Source, executable bool) (size in
 
 // linkOrCopy creates target from s.source, and returns the state by which it is verified. Either way, target has the modification
 // time of its source. Setting another time on a link would change the source, which may be a user's own file.
-func (s *Stage) linkOrCopy(target string, digest jobs.Digest, extent Extent, executable bool) (*integrity.File, error) {
+func (s *Stage) linkOrCopy(target string, in Input, extent Extent) (*integrity.File, error) {
 	info, mode := s.source.info, fs.FileMode(0o600)
-	if executable {
+	if in.Executable {
 		mode = 0o700
 	}
+	usesBudget := in.PrefersCopy || s.hasSharedFiles
 	// A link shares its owner and mode with the source, which must not change.
-	if extent.Size == info.Size() && info.Size() >= s.budget && info.Mode()&0o700 == mode && isOwn(info) {
-		original := s.verifier.Original(s.source.path, digest)
+	if extent.Size == info.Size() && (!usesBudget || info.Size() > s.budget) && info.Mode()&0o700 == mode && isOwn(info) {
+		original := s.verifier.Original(s.source.path, in.Digest)
 		if original.ChangeLinks(func() error { return os.Link(s.source.path, target) }) == nil {
 			return original, nil
 		}
 	}
-	s.budget -= extent.Size
+	if usesBudget {
+		s.budget -= extent.Size
+	}
 	if err := s.source.copyTo(target, extent, mode); err != nil {
 		return nil, err
 	}
-	return s.verifier.Copy(digest), copyTime(target, info)
+	return s.verifier.Copy(in.Digest), copyTime(target, info)
 }
 
 // CloseSource closes the file from which the last one was staged. Windows could not delete it otherwise.
@@ -200,7 +207,7 @@ func (s *Stage) record(name string, from origin, created error) {
 func (s *Stage) Keep() {
 	s.CloseSource()
 	s.shared.Members = append(s.shared.Members, s.own.Members...)
-	s.current, s.budget, s.own = nil, copyBudget, integrity.Set{}
+	s.current, s.budget, s.own, s.hasSharedFiles = nil, copyBudget, integrity.Set{}, true
 }
 
 // Verify checks the staged files after a unit has used them, as integrity.Set.Check does. The staged files matter, not their

@@ -70,6 +70,8 @@ func newEnvironmentTopic() *cobra.Command {
 			"The folder of GRID_CONFIG has the key and certificate of the context default, those of other contexts in\n" +
 			"contexts/NAME, and in the file context the name that `gridctl context use` made the current one. Keys are\n" +
 			"readable for you alone, and are not used where others can read them.\n\n" +
+			"GRID_SEND_FOLDER=true or false answers whether the other files of a job's folder are sent, unless --send-folder,\n" +
+			"the key send_folder or an earlier answer decides that.\n\n" +
 			"TERM=dumb shows progress in lines, as when standard error is not a terminal. There are no colours.\n\n" +
 			"Examples:\n" +
 			"  GRID_CONTEXT=work GRID_OUTPUT=json gridctl status\n" +

@@ -90,19 +90,21 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if d.needsSync() {
 		options.Flush = d.hooks.Flush.Files
 	}
-	var outputs []string
-	options.OnDelivered = func(name string) {
-		if len(outputs) < results.MaxRecordedOutputs {
-			outputs = append(outputs, name)
-		}
-	}
+	options.Outputs = map[string]jobs.Digest{}
 	collected, err := folder.Collect(o.Collect, options)
 	d.Collected = &collected
-	// The record only labels files for a later job, so the delivery does not depend on it.
-	if err := d.hooks.Written.RecordOutputs(o.Collect, outputs, review.Marks...); err != nil && d.hooks.Notify != nil {
+	d.recordOutputs(o.Collect, options.Outputs)
+	return err
+}
+
+// recordOutputs only saves a question about a later job, so the delivery does not depend on it.
+func (d *delivery) recordOutputs(dir string, contents map[string]jobs.Digest) {
+	if d.reviewer == nil {
+		return
+	}
+	if err := d.hooks.Written.RecordOutputs(dir, contents, d.reviewer.review.Scope, d.reviewer.review.Marks...); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))
 	}
-	return err
 }
 
 // uncollected returns the file of From if the folder is temporary. Every unit has a file of that name, and the table has their contents.
@@ -201,6 +203,7 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create
 		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
 			d.hooks.Notify(notice.Warningf("the next command that writes %s will need --replace: %v", o.Table, err))
 		}
+		d.recordOutputs(filepath.Dir(o.Table), map[string]jobs.Digest{filepath.Base(o.Table): content})
 	}
 	var changes results.Changes
 	if o.Rows {

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"os"
 	"path"
 	"regexp"
@@ -104,12 +103,9 @@ func causeOf(s manifest.Source) (reason string, _ Origin) {
 	return "matches " + s.Entry, Matched
 }
 
-// folderEntry describes one of the job's folders. A line lists a folder only because a path in its command leads there.
 func (d *Draft) folderEntry(name string) Entry {
-	reason := d.Spec.FolderReasons[name]
-	e := Entry{Path: name, Kind: unsent.Folder, Reason: cmp.Or(reason, "named in the job"), Sent: true}
-	if reason == "" && d.line == nil {
-		e.Origin = Named
+	if reason := d.Spec.FolderReasons[name]; reason != "" {
+		return Entry{Path: name, Kind: unsent.Folder, Reason: reason, Sent: true}
 	}
-	return e
+	return Entry{Path: name, Kind: unsent.Folder, Reason: "named in the job", Sent: true, Origin: Named}
 }

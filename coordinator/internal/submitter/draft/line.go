@@ -27,7 +27,7 @@ const (
 
 // Line is a one-line job in the current folder.
 type Line struct {
-	// Definition is the job as it was typed. Prepare adds the functions, folders and packages that it finds.
+	// Definition is the job as it was typed. Prepare adds the functions and packages that it finds.
 	Definition manifest.Definition
 	// Causes has the files and folders that the line sends, by path.
 	Causes map[string]Cause
@@ -61,17 +61,12 @@ type Cause struct {
 	Origin Origin
 }
 
-// complete copies into the definition the additions that only a line gets: the functions that its scripts call, and the top-level folders.
+// complete copies into the definition the functions that its scripts call.
 func (l *Line) complete(spec *manifest.Spec) {
 	d := &l.Definition
 	for _, v := range spec.Job.Env {
 		if strings.HasPrefix(v.Name, calls.FunctionPrefix) {
 			d.Env = SetVariable(d.Env, v)
-		}
-	}
-	for _, name := range spec.Job.Folders {
-		if !strings.Contains(name, "/") && !slices.Contains(d.Folders, name) {
-			d.Folders = append(d.Folders, name)
 		}
 	}
 }

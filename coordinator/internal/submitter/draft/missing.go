@@ -27,13 +27,16 @@ const (
 func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	s, m := d.Spec, &d.Spec.Job
 	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
+	if m.SharesUnitFiles() {
+		j.Shared, j.PerUnit = slices.Concat(j.Shared, j.PerUnit), nil
+	}
 	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
 	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
 		if !strings.ContainsAny(output, "*?[") && output != "." {
 			j.Ignored = append(j.Ignored, output)
 		}
 	}
-	review := &unsent.Review{Offered: d.others.Unsent, SentFolders: sentFolders(s)}
+	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s)}
 	review.Marks, review.Folders = marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err

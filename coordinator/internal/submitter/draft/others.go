@@ -3,19 +3,22 @@ package draft
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/offer"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 
-// FolderOptions decide whether the other files of a job's folder are sent. With the zero value, only the key send_folder does.
+// FolderOptions decide whether the other files of a job's folder are sent. With the zero value, only the key send_folder and
+// offer.DefaultVariable do.
 type FolderOptions struct {
 	// Send overrules the key send_folder. It is optional.
 	Send *bool
@@ -29,49 +32,58 @@ type FolderOptions struct {
 }
 
 // chooseOtherFiles is manifest.Options.OtherFiles. It sets d.others.
-func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *bool, o *Options) (files, folders []string, err error) {
+func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *bool, unitFiles []string, o *Options) (_ manifest.Others, err error) {
 	options := offer.Options{
-		Send: cmp.Or(o.Folder.Send, key), Answers: o.Folder.Answers, Terminal: o.Folder.Terminal, Notify: o.Notify,
-		Wording: offer.Wording{SendFolder: "--send-folder", Inputs: "--input"},
+		Send: cmp.Or(o.Folder.Send, key), Answers: o.Folder.Answers, Default: os.Getenv(offer.DefaultVariable), Terminal: o.Folder.Terminal,
+		Notify:  o.Notify,
+		Wording: offer.Wording{Send: "pass --send-folder", Decline: "pass --send-folder=false", Inputs: "--input", Unit: "unit"},
 	}
 	if d.line == nil {
 		options.Wording.Inputs = "the key inputs"
 	}
 	if d.line == nil && o.Folder.Send == nil {
-		options.Wording.SendFolder = "the key send_folder: true"
+		options.Wording.Send, options.Wording.Decline = "write send_folder: true in "+d.name, "write send_folder: false in "+d.name
 	}
 	if (o.SkipUnsent || !job.Job.IsNative()) && options.Send == nil { // No result of the search would be used.
-		return nil, nil, nil
+		return manifest.Others{}, nil
 	}
 	j := offer.Job{
-		Dir: job.Dir, Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
-		Exclude:  func(name string) string { return d.exclusionOf(name, job, o.Folder.TableSource) },
-		IsOutput: func(name string) bool { return matchesAnyEntry(job.Job.Outputs, name) },
+		Dir: job.Dir, UnitFiles: unitFiles, Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
+		Exclude: func(name string) string { return d.exclusionOf(name, job, o.Folder.TableSource) },
+		Reuses:  job.Job.Reuses(), IsLocal: o.Purpose == RunHere,
 	}
 	for source := range job.Sources(nil) {
 		if source.Kind != manifest.SourceValues { // The units get its rows, but not the file.
 			j.Sent = append(j.Sent, source.Path)
 		}
 	}
-	d.others, err = offer.Choose(ctx, j, options)
-	return d.others.Files, d.others.Folders, err
+	if d.others, err = offer.Choose(ctx, j, options); errors.Is(err, offer.ErrUndecided) {
+		err = o.stopOrWarn(fmt.Errorf("%s, because %w", consequences[o.Purpose], err))
+	}
+	return manifest.Others{Files: d.others.Files, Folders: d.others.Folders, SharesUnitFiles: d.others.SharesUnitFiles}, err
 }
 
-// ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else a checksum of the
-// code in its command. A script that starts to call another keeps its answer.
+// codeRunners are programs and Python modules that run the user's code, although package calls finds no script in their arguments.
+var codeRunners = strings.Fields("make gmake snakemake pytest unittest java php gnuplot quarto cmd powershell pwsh")
+
+// ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else the first of
+// codeRunners, or else a checksum of the code in its command. A script that starts to call another keeps its answer.
 func ownCodeOf(job *manifest.Spec) string {
-	list := job.Followed()
+	list, runner := job.Followed(), ""
 	for _, c := range list.Calls {
-		if c.Script != "" {
-			return c.Script
-		} else if c.Module != "" && len(job.Scripts) > 0 {
+		switch name := cmp.Or(c.Module, strings.TrimSuffix(path.Base(c.Program), ".exe")); {
+		case c.Script != "", c.ProgramFile != "":
+			return cmp.Or(c.Script, c.ProgramFile)
+		case c.Module != "" && len(job.Scripts) > 0:
 			return "-m " + c.Module
+		case slices.Contains(codeRunners, name):
+			runner = cmp.Or(runner, name)
 		}
 	}
-	if len(list.Functions) > 0 || slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" }) {
+	if runner == "" && (len(list.Functions) > 0 || list.Doubt != "" || slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" })) {
 		return jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()
 	}
-	return ""
+	return runner
 }
 
 // ownFiles adds the job.yaml and its lock file to those of the command.
@@ -114,13 +126,4 @@ func (d *Draft) exclusionOf(name string, spec *manifest.Spec, tableSource string
 
 func matchesAnyEntry(entries []string, name string) bool {
 	return slices.ContainsFunc(entries, func(entry string) bool { return manifest.EntryMatches(entry, name) })
-}
-
-// hasWholeFolder reports whether every unit has all that a run at home would find in the job's folder. A unit lacks the files of the
-// other units, and gets its standard input and a split file only as streams.
-func (d *Draft) hasWholeFolder() bool {
-	s := d.Spec
-	isMissingFile := func(e Entry) bool { return !e.Sent && e.Kind == unsent.File }
-	return d.others.IsWhole(s.Job.Folders) && (len(s.UnitInputs) == 0 || s.Job.Units == 1) && s.Stdin == "" &&
-		(s.Table == nil || s.Table.Stdin == "") && !slices.ContainsFunc(d.Entries, isMissingFile)
 }

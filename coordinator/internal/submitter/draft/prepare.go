@@ -137,13 +137,13 @@ func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 			}
 			return deliveries.Of(folder).For(marks)
 		},
-		OtherFiles: func(job *manifest.Spec, key *bool) (files, folders []string, err error) {
-			return d.chooseOtherFiles(ctx, job, key, o)
+		OtherFiles: func(job *manifest.Spec, key *bool, unitFiles []string) (manifest.Others, error) {
+			return d.chooseOtherFiles(ctx, job, key, unitFiles, o)
 		},
 	}
 	switch {
 	case d.line != nil:
-		d.name, options.Functions, options.TopLevelFolders = lineFile, d.line.Functions, true
+		d.name, options.Functions = lineFile, d.line.Functions
 		d.Spec, err = options.Define(&d.line.Definition, d.name, ".")
 	case source.Path == Stdin && source.Stdin != nil:
 		d.name = stdinName

@@ -47,17 +47,22 @@ func (d *Draft) refuseRisks(open []notice.Notice, o *Options) error {
 		override += ", or list such a name under accept_risks in the job's file"
 	}
 	refusal := (&risk.Error{Consequence: consequences[o.Purpose], Risks: open}).WithOverride(override)
-	if !o.downloads() {
-		o.Notify(notice.Warningf("%v", refusal).WithHint(jobs.HintOf(refusal)))
-		return nil
-	}
-	if o.Ask != nil {
+	if o.downloads() && o.Ask != nil {
 		question := notice.Infof("%s", risk.Describe(open)).WithHint(risk.Repairs(open)).String() + "\nrun the job anyway?"
 		if agreed, err := o.Ask(question); agreed || err != nil {
 			return err
 		}
 	}
-	return refusal
+	return o.stopOrWarn(refusal)
+}
+
+// stopOrWarn returns the refusal of a job that is about to run. For another purpose, it gives a warning instead.
+func (o *Options) stopOrWarn(refusal error) error {
+	if o.downloads() {
+		return refusal
+	}
+	o.Notify(notice.Warningf("%v", refusal).WithHint(jobs.HintOf(refusal)))
+	return nil
 }
 
 var consequences = map[Purpose]string{

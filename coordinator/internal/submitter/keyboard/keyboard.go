@@ -72,7 +72,7 @@ func (k *Keyboard) IsFree() bool {
 	return err == nil && waiting <= longestAnswer && isForeground(k.file)
 }
 
-// Ask prints a question, and returns the line that the user types after it has appeared. The end of input gives an empty line.
+// Ask prints a question, and returns the line that the user types after it has appeared. The end of input is ErrNoAnswer.
 func (k *Keyboard) Ask(ctx context.Context, screen io.Writer, question string, timeout time.Duration) (string, error) {
 	if err := discardInput(k.file); err != nil {
 		return "", fmt.Errorf("discard the terminal's input: %w", err)
@@ -93,8 +93,10 @@ func (k *Keyboard) Ask(ctx context.Context, screen io.Writer, question string, t
 	if isForeground(k.file) { // Otherwise the input is the shell's.
 		err = errors.Join(err, discardInput(k.file))
 	}
-	if _, writeErr := io.WriteString(screen, "\n"); writeErr != nil || errors.Is(err, io.EOF) {
+	if _, writeErr := io.WriteString(screen, "\n"); writeErr != nil {
 		return "", writeErr
+	} else if errors.Is(err, io.EOF) {
+		return "", ErrNoAnswer
 	}
 	return "", err
 }

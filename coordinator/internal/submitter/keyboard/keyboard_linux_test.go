@@ -54,7 +54,7 @@ func TestAsk(t *testing.T) {
 		want    string
 	}{
 		"an answer":                {"ask 1m", replies{{After: "well? ", Text: "y\n"}}, `got "y", <nil>`},
-		"the end of input":         {"ask 1m", replies{{After: "well? ", Text: "\x04"}}, `got "", <nil>`},
+		"the end of input":         {"ask 1m", replies{{After: "well? ", Text: "\x04"}}, `got "", no answer`},
 		"an early answer":          {"read x; ask 1m", replies{{Text: "\nyes\n"}, {After: "well? ", Text: "n\n"}}, `got "n", <nil>`},
 		"half an early answer":     {"read x; ask 1m", replies{{Text: "\ny"}, {After: "well? ", Text: "\n"}}, `got "", <nil>`},
 		"the next command":         {`read x; ask 1m; read x; echo "then $x"`, replies{{Text: "\nmake all\n"}}, "not free\nthen make all"},

@@ -8,47 +8,35 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
-	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
 
-const (
-	answersFolder = "folder-answers"
-	// unattendedFile has the shellJob that has last left a question unanswered.
-	unattendedFile = "unattended"
-	// maxShellJobAge allows for the reuse of process group numbers.
-	maxShellJobAge = 24 * time.Hour
-)
+const answersFolder = "folder-answers"
 
-// Answers holds a login's answers, in one JSON file for each folder. The zero value has none, and prevents all questions.
+// Answers holds a login's answers, in one JSON file for each folder. The zero value has none, and can store none.
 type Answers struct{ dir, grid string }
 
-// AnswersOf returns the answers in a login's folder. It returns the zero value if that has no usable login, which a submission reports.
+// AnswersOf returns the answers in a login's folder. If that has no usable login, they count only for runs on this computer.
 func AnswersOf(login string) Answers {
+	a := Answers{dir: filepath.Join(login, answersFolder)}
 	root, err := os.OpenRoot(login)
 	if err != nil {
-		return Answers{}
+		return a
 	}
 	defer root.Close() // It is only read.
-	id, err := identity.Load(root)
-	if err != nil {
-		return Answers{}
+	if id, err := identity.Load(root); err == nil {
+		a.grid = identity.GridID(id.Root)
 	}
-	return Answers{dir: filepath.Join(login, answersFolder), grid: identity.GridID(id.Root)}
+	return a
 }
 
 // Forget deletes a login's answers for a folder, and reports whether there were any.
 func Forget(login, folder string) (found bool, _ error) {
-	dir := filepath.Join(login, answersFolder)
-	if err := os.RemoveAll(filepath.Join(dir, unattendedFile)); err != nil {
-		return false, err
-	}
-	err := os.Remove(filepath.Join(dir, recordName(results.Resolved(folder))))
+	err := os.Remove(filepath.Join(login, answersFolder, recordName(results.Resolved(folder))))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -61,11 +49,10 @@ func ForgetAll(login string) error { return os.RemoveAll(filepath.Join(login, an
 // folderRecord has the answers for one folder.
 type folderRecord struct {
 	Folder string `json:"folder"`
-	// Declined ends all questions. The earlier approvals still count, so that a job does not lose its files.
-	Declined bool `json:"declined,omitempty"`
-	// DeclinedOutputs is a no to a question that had only the outputs of earlier runs. Other new files still get a question.
-	DeclinedOutputs bool       `json:"declined_outputs,omitempty"`
-	Approvals       []approval `json:"approvals,omitempty"`
+	// Declined has the scripts for which the answer was no. Their earlier approvals still count, so that a job does not lose its files.
+	// The key "declined" of earlier releases is not read, because they also set it after silence.
+	Declined  []string   `json:"declined_scripts,omitempty"`
+	Approvals []approval `json:"approvals,omitempty"`
 }
 
 // scope identifies the jobs that share an approval.
@@ -75,28 +62,28 @@ type scope struct {
 	Group  string `json:"group"`
 }
 
+// checksum returns the value for results.Delivery.Scope.
+func (s scope) checksum() string {
+	return jobs.DigestOf(fmt.Appendf(nil, "%q %q %q", s.Script, s.Grid, s.Group)).String()
+}
+
 type approval struct {
 	scope
-	Paths []string `json:"paths"` // of files and folders
-	Given shellJob `json:"given"`
+	Paths []string `json:"paths"`             // of files and folders
+	Make  makeRun  `json:"make_run,omitzero"` // that has last given or used the approval
 }
 
-// approvalFor returns the zero value if there is none.
-func (r folderRecord) approvalFor(s scope) approval {
-	if i := slices.IndexFunc(r.Approvals, func(a approval) bool { return a.scope == s }); i >= 0 {
-		return r.Approvals[i]
+// approvalFor returns a copy with sorted paths, or the zero value if there is none.
+func (r folderRecord) approvalFor(s scope) (_ approval, found bool) {
+	i := slices.IndexFunc(r.Approvals, func(a approval) bool { return a.scope == s })
+	if i < 0 {
+		return approval{}, false
 	}
-	return approval{}
+	return approval{s, slices.Sorted(slices.Values(r.Approvals[i].Paths)), r.Approvals[i].Make}, true
 }
 
-// pathsFor returns a sorted copy of the approved paths.
-func (r folderRecord) pathsFor(s scope) []string {
-	return slices.Sorted(slices.Values(r.approvalFor(s).Paths))
-}
-
-func (r *folderRecord) approve(s scope, paths []string) {
-	slices.Sort(paths)
-	r.Approvals = append(slices.DeleteFunc(r.Approvals, func(a approval) bool { return a.scope == s }), approval{s, slices.Compact(paths), currentShellJob()})
+func (r *folderRecord) approve(a approval) {
+	r.Approvals = append(slices.DeleteFunc(r.Approvals, func(other approval) bool { return other.scope == a.scope }), a)
 }
 
 func recordName(folder string) string {
@@ -105,6 +92,9 @@ func recordName(folder string) string {
 
 // load returns an empty record if there is none, and also with an error.
 func (a Answers) load(folder string) (folderRecord, error) {
+	if a.dir == "" {
+		return folderRecord{Folder: folder}, nil
+	}
 	name, r := filepath.Join(a.dir, recordName(folder)), folderRecord{}
 	text, err := os.ReadFile(name)
 	if err == nil {
@@ -131,41 +121,9 @@ func (a Answers) save(r folderRecord) error {
 	if err != nil {
 		return err
 	}
-	return a.write(recordName(r.Folder), text)
-}
-
-func (a Answers) write(name string, data []byte) error {
 	dir, err := os.OpenRoot(a.dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(durable.WriteFile(dir, name, data, 0o600), dir.Close())
-}
-
-// markUnattended prevents further questions in this shell job, so that a script which visits many folders waits only once.
-func (a Answers) markUnattended() error {
-	text, err := json.Marshal(currentShellJob())
-	if err != nil {
-		return err
-	}
-	return a.write(unattendedFile, text)
-}
-
-// isUnattended is false if the mark cannot be read. That costs only another question.
-func (a Answers) isUnattended() bool {
-	var marked shellJob
-	text, err := os.ReadFile(filepath.Join(a.dir, unattendedFile))
-	return err == nil && json.Unmarshal(text, &marked) == nil && marked.isCurrent()
-}
-
-// shellJob identifies one command of the user's shell with all its children, such as a run of make.
-type shellJob struct {
-	ProcessGroup int       `json:"process_group"`
-	Time         time.Time `json:"time"`
-}
-
-func currentShellJob() shellJob { return shellJob{keyboard.ProcessGroup(), time.Now()} }
-
-func (j shellJob) isCurrent() bool {
-	return j.ProcessGroup != 0 && j.ProcessGroup == keyboard.ProcessGroup() && time.Since(j.Time) < maxShellJobAge
+	return errors.Join(durable.WriteFile(dir, recordName(r.Folder), text, 0o600), dir.Close())
 }

@@ -13,17 +13,18 @@ import (
 
 // Job describes a job without its other files. Its paths have slashes, and are relative to Dir.
 type Job struct {
-	Dir  string
-	Sent []string // the files that all or some units get
+	Dir       string
+	Sent      []string // the files that all or some units get
+	UnitFiles []string // those of Sent that some units lack
 	// Own describes the command's own files: its job.yaml, table, logs and results folder.
 	Own []fs.FileInfo
 	// Exclude returns a phrase for a file that this job must not get, or "". It is optional.
 	Exclude func(name string) string
-	// IsOutput reports whether the job names a file as one of its outputs. It is optional.
-	IsOutput func(name string) bool
-	// Script identifies the user's own code. A job that runs none has "", and gets no question.
-	Script string
-	Group  string // empty unless the job is confidential
+	// Script identifies the user's own code. A job that runs none has "", and needs no decision.
+	Script  string
+	Group   string // empty unless the job is confidential
+	Reuses  bool
+	IsLocal bool // it runs on this computer
 }
 
 // Options configure Choose. Only Notify and Wording are required.
@@ -31,48 +32,51 @@ type Options struct {
 	// Send is the user's setting for this job, if any. It overrules Answers.
 	Send    *bool
 	Answers Answers
+	// Default is the value of DefaultVariable.
+	Default string
+	// HasAgreed is set if an earlier choice of the calling process, for the same folder, grid and group, had Choice.IsAgreed.
+	HasAgreed bool
 	// Terminal is nil if there is no user to ask.
 	Terminal Terminal
 	Notify   func(notice.Notice)
 	Wording  Wording
 }
 
-// Wording has the names of two settings, as the user would write them.
-type Wording struct{ SendFolder, Inputs string }
+// Wording has the words that depend on how the user has written the job.
+type Wording struct {
+	Send, Decline string // such as "pass --send-folder"
+	Inputs        string // such as "--input"
+	Unit          string // "unit" or "call"
+}
 
 // Choice is the result of Choose. Its lists are sorted.
 type Choice struct {
 	Files, Folders []string // that go with the job
+	// SharesUnitFiles is set if every unit also gets all of Job.UnitFiles.
+	SharesUnitFiles bool
 	// Unsent has the files that Options.Send would add.
 	Unsent []string
 	// Listed has the folders on whose entries the choice depends. It is empty if there is no offer.
 	Listed []string
-	// NeedsAnswer is set if a user on a terminal would probably be asked.
-	NeedsAnswer bool
-
-	hasAllFiles  bool
-	emptyFolders []string // the visible folders without a file that is sent
-}
-
-// IsWhole reports whether a trial run could find nothing missing, if a unit has all files of the job and some further folders.
-func (c Choice) IsWhole(unitFolders []string) bool {
-	exists := map[string]bool{}
-	for _, dir := range unitFolders {
-		folders.AddWithParents(exists, dir)
-	}
-	return c.hasAllFiles && !slices.ContainsFunc(c.emptyFolders, func(dir string) bool { return !exists[dir] })
+	// Scope is the value for results.Delivery.Scope of the job's outputs.
+	Scope string
+	// IsAgreed is set if a yes covers the whole offer.
+	IsAgreed bool
+	// IsFinal is set if no change of the folder would change the choice.
+	IsFinal bool
 }
 
 // chooser is the state of one call of Choose.
 type chooser struct {
 	*project
 	Options
-	all         survey
-	needsAnswer bool
-	hasAsked    bool
+	all      survey
+	choice   Choice
+	hasAsked bool
 }
 
-// Choose returns the other files and folders that go with a job. It may ask the user.
+// Choose returns the other files and folders that go with a job. It may ask the user. If the error is ErrUndecided, the choice is
+// still valid, but the job must not run.
 func Choose(ctx context.Context, j Job, o Options) (Choice, error) {
 	p, err := openProject(&j)
 	if err != nil {
@@ -82,38 +86,39 @@ func Choose(ctx context.Context, j Job, o Options) (Choice, error) {
 	c := &chooser{project: p, Options: o, all: p.searchAll()}
 	var chosen survey
 	switch {
-	case o.Send == nil:
-		chosen, err = c.chooseByAnswer(ctx)
-	case *o.Send:
+	case o.Send != nil && *o.Send:
 		chosen, err = c.chooseAll()
+	case o.Send == nil && j.Script != "":
+		chosen, err = c.decide(ctx)
+	default:
+		c.choice.IsFinal = true
 	}
-	return c.describe(chosen), err
+	c.choice.Files, c.choice.Folders, c.choice.Listed = pathsOf(chosen.files), chosen.folders, c.all.listed
+	c.choice.Unsent, c.choice.Scope = pathsOf(c.filesOutside(c.choice.Files)), c.outputScope().checksum()
+	return c.choice, err
+}
+
+func (c *chooser) scope() scope { return scope{Script: c.Script, Grid: c.Answers.grid, Group: c.Group} }
+
+// outputScope has no grid for a run on this computer, whose outputs no PC has seen.
+func (c *chooser) outputScope() scope {
+	if c.IsLocal {
+		return scope{Script: c.Script, Group: c.Group}
+	}
+	return c.scope()
 }
 
 func (c *chooser) chooseAll() (survey, error) {
 	if c.all.refusal != nil {
 		return survey{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the folder cannot go with the job: %s %w", c.resolved, c.all.refusal),
-			"remove %s and name the files that the job needs with %s, or move the job into a smaller folder", c.Wording.SendFolder, c.Wording.Inputs)
+			"name the files that the job needs with %s and %s, or move the job into a smaller folder", c.Wording.Inputs, c.Wording.Decline)
 	}
 	c.excludeByContent(&c.all)
-	c.reportExcluded(c.all.excluded)
-	return c.all, nil
+	return c.send(c.all), nil
 }
 
-// chooseByAnswer returns the files to which the user has agreed. They still go if the folder has since outgrown the limits.
-func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
-	record, err := c.loadAnswers(ctx)
-	if err != nil {
-		return survey{}, err
-	}
-	approved := record.pathsFor(c.scope())
-	if len(approved) == 0 {
-		if len(record.Approvals) > 0 && !c.hasAsked && len(c.all.files) > 0 {
-			c.Notify(notice.Infof("not sent, because your yes in this folder is for another script, grid or group: %s", summarize(c.all.files)))
-		}
-		return survey{}, nil
-	}
-	c.excludeByContent(&c.all)
+// chooseApproved returns the files that have an approval. They still go if the folder has since outgrown the limits.
+func (c *chooser) chooseApproved(approved []string) (survey, error) {
 	chosen := c.searchAmong(approved)
 	if chosen.refusal != nil {
 		return survey{}, jobs.WithHint(
@@ -121,17 +126,17 @@ func (c *chooser) chooseByAnswer(ctx context.Context) (survey, error) {
 			"run gridctl forget-answers in that folder, and name the files that the job needs with %s", c.Wording.Inputs)
 	}
 	c.excludeByContent(&chosen)
-	chosen.folders = append(chosen.folders, c.completeFolders(pathsOf(chosen.files))...)
-	if chosen.folders = slices.Compact(slices.Sorted(slices.Values(chosen.folders))); c.hasAsked {
-		return chosen, nil
+	chosen.folders = slices.Compact(slices.Sorted(slices.Values(append(chosen.folders, c.completeFolders(pathsOf(chosen.files))...))))
+	return c.send(chosen), nil
+}
+
+// send completes the choice for a job that gets some files of its folder.
+func (c *chooser) send(chosen survey) survey {
+	if !c.hasAsked {
+		c.reportExcluded(chosen.excluded)
 	}
-	c.reportExcluded(chosen.excluded)
-	if unsent := c.newFiles(record); len(unsent) > 0 {
-		c.Notify(notice.Infof("not sent, because your answer for this folder does not cover them: %s", summarize(unsent)))
-	} else if c.all.refusal != nil {
-		c.Notify(notice.Infof("only the files that you have agreed to are sent, because the folder now %v", c.all.refusal))
-	}
-	return chosen, nil
+	c.shareUnitFiles(chosen.files)
+	return chosen
 }
 
 // completeFolders returns the visible folders that have no offered file outside a sorted list. The others would wrongly look empty.
@@ -168,15 +173,4 @@ func (c *chooser) reportExcluded(excluded []exclusion) {
 		n.Kind, n.Hint = notice.Warning, "if the job needs such a file, and the PCs may read it, name it with "+c.Wording.Inputs
 	}
 	c.Notify(n)
-}
-
-func (c *chooser) describe(chosen survey) Choice {
-	choice := Choice{Files: pathsOf(chosen.files), Folders: chosen.folders, Listed: c.all.listed, NeedsAnswer: c.needsAnswer}
-	choice.Unsent = pathsOf(c.filesOutside(choice.Files))
-	staysHome := slices.ContainsFunc(c.all.excluded, func(e exclusion) bool { return e.reason != unneeded })
-	// If the letter case does not matter here, only a trial run finds the names that a Linux PC would miss.
-	choice.hasAllFiles = c.all.refusal == nil && len(choice.Unsent) == 0 && !staysHome && !c.ignoresCase()
-	hasFiles := foldersOf(choice.Files)
-	choice.emptyFolders = slices.DeleteFunc(slices.Clone(c.all.folders), func(dir string) bool { return hasFiles[dir] || c.hasSentFiles(dir) })
-	return choice
 }

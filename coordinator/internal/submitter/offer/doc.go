@@ -1,25 +1,30 @@
 // Package offer decides whether the other files of a job's folder go with the job. gridctl and both clients call Choose.
 //
-// The files are sent if the job asks for them, or if the user has agreed on a terminal. Answers keeps that answer with the login.
+// # Decisions
 //
-// # Questions
+// A job that runs the user's own code needs a decision if its folder has other files. Otherwise Choose returns ErrUndecided. These
+// decide, in this order: Options.Send, the stored answers, DefaultVariable, and a question. There is no question if the user has already
+// typed the shell's next command; see keyboard.Keyboard.IsFree.
 //
-// There is no question if the user has already typed the shell's next command; see keyboard.Keyboard.IsFree. A no to a question that has
-// only the outputs of earlier runs ends only the questions about outputs.
+// A no counts for the folder and script, whichever files appear later. A yes counts for the folder, script, grid and group. It covers the
+// files that were offered, and the unchanged outputs of such jobs. Once a yes has covered the whole offer, it also covers later files and
+// other scripts until that run of make or that Python process ends.
 //
-// The commands of one Makefile or script share a process group, except on Windows. If one of them leaves a question unanswered, the others
-// ask none in any folder. After a yes, they ask none that has only new outputs of the same script.
+// If there is no offer, the user may only agree to run without the other files, which is stored as a no.
+//
+// # The files of other units
+//
+// After a yes, every unit also gets the files of the other units, if they fit the limits together with the other files. A job with
+// reuse does not, because each changed file would make all units run again. A folder without other files needs no decision, and its
+// units' files are shared in the same way, because they are sent anyway.
 //
 // # Files that are never offered
 //
-// These are not needed, so the folder counts as whole without them:
+// These stay at home without a message:
 //
 //   - the command's own files (Job.Own), and the temporary folders of gridctl;
 //   - __pycache__, the hidden caches of tools, and the files that a file manager writes;
-//   - environments of Python, conda, renv and npm.
-//
-// These stay at home, and the user is not reminded of them:
-//
+//   - environments of Python, conda, renv and npm;
 //   - other hidden files and folders, results folders, broken links and special files.
 //
 // These stay at home, and a message names them:

@@ -19,9 +19,7 @@ import (
 // reason is why a file or folder is never offered. It is empty for one that is offered.
 type reason string
 
-// The first two reasons are never shown; see the package comment.
 const (
-	unneeded reason = "not needed"
 	unlisted reason = "stays without a message"
 
 	private     reason = "may be private"
@@ -49,7 +47,7 @@ func (p *project) reasonByName(name string) reason {
 	switch {
 	case slices.Contains(unneededNames, base), strings.HasPrefix(strings.TrimPrefix(base, ".gridctl-"), manifest.TemporaryResultsPrefix),
 		strings.Contains("/"+name+"/", "/node_modules/"), strings.Contains("/"+name+"/", "/renv/"):
-		return unneeded
+		return unlisted
 	case strings.HasPrefix(name, "."), strings.Contains(name, "/."), winpath.IsHidden(p.fsys, name):
 		return unlisted
 	case sent.LooksPrivate(name):
@@ -75,7 +73,7 @@ func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 	base := strings.ToLower(path.Base(name))
 	switch why := p.reasonByName(name); {
 	case p.isOwn(info):
-		return unneeded
+		return unlisted
 	case why != "":
 		return why
 	case !info.Mode().IsRegular():
@@ -95,8 +93,6 @@ func (p *project) isOwn(info fs.FileInfo) bool {
 // reasonForFolder applies the rules that need no listing.
 func (p *project) reasonForFolder(dir string) reason {
 	switch why, base := p.reasonByName(dir), path.Base(dir); {
-	case why == unlisted && folders.IsEnvironment(p.fsys, dir):
-		return unneeded
 	case why != "":
 		return why
 	case (dir == "units" || dir == "combined") && folders.HoldsResults(p.fsys, "."):
@@ -115,12 +111,7 @@ func isMarker(e fs.DirEntry) bool {
 // reasonByMarker recognises a folder by its entries.
 func (p *project) reasonByMarker(dir string) reason {
 	switch {
-	case folders.IsEnvironment(p.fsys, dir):
-		return unneeded
-	case folders.HoldsResults(p.fsys, dir):
-		if info, err := os.Stat(p.local(dir)); err == nil && p.isOwn(info) {
-			return unneeded
-		}
+	case folders.IsEnvironment(p.fsys, dir), folders.HoldsResults(p.fsys, dir):
 		return unlisted
 	case p.exists(path.Join(dir, cacheMarker)):
 		return cache
@@ -153,9 +144,6 @@ func (p *project) resolveLink(name string) (fs.FileInfo, reason) {
 	}
 	for ; why == "" && path.Dir(dir) != dir; dir = path.Dir(dir) {
 		why = cmp.Or(p.reasonForFolder(dir), p.reasonByMarker(dir))
-	}
-	if why == unneeded { // A script that uses the link would miss it.
-		why = unlisted
 	}
 	return info, why
 }

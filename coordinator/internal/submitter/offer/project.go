@@ -1,7 +1,6 @@
 package offer
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -12,10 +11,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode"
 
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/jobs/folders"
 )
 
 // project is a job together with its folder.
@@ -75,22 +72,6 @@ func (p *project) local(name string) string     { return filepath.Join(p.Dir, fi
 func (p *project) exists(name string) bool {
 	_, err := p.root.Lstat(name)
 	return err == nil
-}
-
-// ignoresCase reports whether the folder finds its entries under another letter case too, as on Windows and macOS.
-func (p *project) ignoresCase() bool {
-	const examined = 20
-	swapCase := func(r rune) rune {
-		if unicode.IsUpper(r) {
-			return unicode.ToLower(r)
-		}
-		return unicode.ToUpper(r)
-	}
-	return slices.ContainsFunc(folders.List(p.fsys, ".", examined), func(e fs.DirEntry) bool {
-		other := strings.Map(swapCase, e.Name())
-		_, err := os.Lstat(p.local(other))
-		return other != e.Name() && !errors.Is(err, fs.ErrNotExist)
-	})
 }
 
 // isHome reports whether a resolved path is the home folder of any user, or contains this user's.

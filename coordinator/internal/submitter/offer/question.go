@@ -2,7 +2,6 @@ package offer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,10 +12,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/jobs/notice"
 )
 
-// answerTimeout is the time after which an unanswered question means no.
+// answerTimeout is the time after which an unanswered question ends the command.
 const answerTimeout = 30 * time.Second
 
 // Terminal is the user's keyboard and screen.
@@ -39,165 +37,82 @@ func (t terminal) Ask(ctx context.Context, text string) (string, error) {
 	return t.Keyboard.Ask(ctx, t.screen, text, answerTimeout)
 }
 
-// loadAnswers returns the folder's record, after a question if one is due.
-func (c *chooser) loadAnswers(ctx context.Context) (folderRecord, error) {
-	if c.Script == "" || c.Answers.dir == "" {
-		return folderRecord{}, nil
+// ask puts the question that a gap needs until the answer is yes or no. A typing error must not become a remembered answer.
+func (c *chooser) ask(ctx context.Context, g gap) (isYes bool, _ error) {
+	text, question, list := c.overview(g.files), c.sendQuestion(), c.fullList(g.files)
+	if g.obstacle != nil {
+		text = fmt.Sprintf("The other files %s cannot be sent, because the folder %s.\n", c.place(), printable(g.obstacle.Error()))
+		question = "Run with only the job's listed files? To add others, answer n and name them with " + c.Wording.Inputs + "."
+		list = section("The job's listed files", slices.Sorted(slices.Values(c.Sent)))
 	}
-	r, err := c.Answers.load(c.resolved)
-	if err != nil {
-		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
-	}
-	if c.needsAnswer = c.isDue(r); c.needsAnswer && c.Terminal != nil && c.Terminal.IsFree() {
-		return c.askAndRecord(ctx, r)
-	}
-	return r, nil
-}
-
-func (c *chooser) scope() scope { return scope{Script: c.Script, Grid: c.Answers.grid, Group: c.Group} }
-
-// newFiles returns the files of the offer that are neither approved nor declined outputs.
-func (c *chooser) newFiles(r folderRecord) []file {
-	files := c.filesOutside(r.pathsFor(c.scope()))
-	if r.DeclinedOutputs {
-		files, _ = c.separateOutputs(files)
-	}
-	return files
-}
-
-// isDue is false if the commands of one Makefile or script would each ask about the outputs of the one before.
-func (c *chooser) isDue(r folderRecord) bool {
-	if r.Declined || c.Answers.isUnattended() {
-		return false
-	}
-	r.DeclinedOutputs = r.DeclinedOutputs || r.approvalFor(c.scope()).Given.isCurrent()
-	return len(c.newFiles(r)) > 0
-}
-
-// askAndRecord holds the login's lock, so that the concurrent commands of make -j ask one after the other and see each other's answers.
-func (c *chooser) askAndRecord(ctx context.Context, r folderRecord) (_ folderRecord, err error) {
-	unlock, err := c.Answers.lock(ctx)
-	if err != nil { // An answer that cannot be kept would make every command wait.
-		if ctx.Err() == nil {
-			c.Notify(notice.Warningf("cannot offer to send the folder's other files: %v", err).WithHint("to send them, use " + c.Wording.SendFolder))
-		}
-		return r, context.Cause(ctx)
-	}
-	defer func() { err = errors.Join(err, unlock()) }()
-	r = c.reload(r)
-	if c.excludeByContent(&c.all); !c.isDue(r) || !c.Terminal.IsFree() {
-		return r, nil
-	}
-	others, outputs := c.separateOutputs(c.newFiles(r))
-	agreed, err := c.ask(ctx, others, outputs)
-	var saveErr error
-	if errors.Is(err, keyboard.ErrNoAnswer) {
-		saveErr = c.Answers.markUnattended()
-	} else if err != nil {
-		return r, err
-	}
-	r = c.reload(r) // Other commands ignore the lock while this one is stopped.
-	subject := "in this folder"
-	switch c.hasAsked = true; {
-	case agreed:
-		earlier := slices.DeleteFunc(r.pathsFor(c.scope()), func(name string) bool { return !c.exists(name) })
-		paths := slices.Sorted(slices.Values(slices.Concat(earlier, pathsOf(others), pathsOf(outputs))))
-		r.approve(c.scope(), append(paths, c.completeFolders(paths)...))
-	case len(others) == 0:
-		r.DeclinedOutputs, subject = true, "about outputs in this folder"
-	default:
-		r.Declined = true
-	}
-	if err := errors.Join(saveErr, c.Answers.save(r)); err != nil {
-		c.Notify(notice.Warningf("your answer counts only for this job: %v", err))
-	} else if !agreed {
-		c.Notify(notice.Infof("these files are not sent, and gridctl will not ask again %s", subject).
-			WithHint("to send them, use " + c.Wording.SendFolder + "; to be asked again, run gridctl forget-answers"))
-	}
-	return r, nil
-}
-
-// reload keeps a record if the stored one is damaged, which loadAnswers has reported.
-func (c *chooser) reload(r folderRecord) folderRecord {
-	if latest, err := c.Answers.load(c.resolved); err == nil {
-		return latest
-	}
-	return r
-}
-
-// ask offers some files until the answer is yes or no. A typing error must not become a remembered no.
-func (c *chooser) ask(ctx context.Context, others, outputs []file) (agreed bool, _ error) {
-	readers := sent.Job{Group: c.Group}.Readers()
-	question := fmt.Sprintf("Send them too, so that your script finds them? %s can read them. [y/N/list] ", strings.ToUpper(readers[:1])+readers[1:])
-	for text := c.overview(others, outputs); ; {
-		answer, err := c.Terminal.Ask(ctx, text+question)
+	for c.hasAsked = true; ; {
+		answer, err := c.Terminal.Ask(ctx, text+question+" [y/n/list] ")
 		if err != nil {
 			return false, err
 		}
 		switch text = ""; strings.ToLower(strings.TrimSpace(answer)) {
 		case "y", "yes":
 			return true, nil
-		case "", "n", "no":
+		case "n", "no":
 			return false, nil
 		case "l", "list":
-			text = c.fullList(others, outputs)
+			text = list
 		}
 	}
 }
 
-// separateOutputs finds the files that gridctl has delivered, or that the job names as its outputs.
-func (p *project) separateOutputs(files []file) (others, outputs []file) {
-	written := results.UserWritten()
-	delivered := written.Outputs(p.Dir)
-	for _, f := range files {
-		if _, isTable := written.Table(p.local(f.path)); isTable || !delivered.Of(f.path).Time.IsZero() || p.IsOutput != nil && p.IsOutput(f.path) {
-			outputs = append(outputs, f)
-		} else {
-			others = append(others, f)
-		}
+func (c *chooser) sendQuestion() string {
+	const question = "Send them too, so that your script finds them?"
+	switch readers := (sent.Job{Group: c.Group}).Readers(); {
+	case c.IsLocal && c.Answers.grid == "":
+		return question + " They stay on this computer."
+	case c.IsLocal:
+		return fmt.Sprintf("%s The answer also counts for submissions, which %s can read.", question, readers)
+	default:
+		return fmt.Sprintf("%s %s%s can read them.", question, strings.ToUpper(readers[:1]), readers[1:])
 	}
-	return others, outputs
 }
 
-func (c *chooser) overview(others, outputs []file) string {
-	place, verb, all := "here", "are", slices.Concat(others, outputs)
+func (c *chooser) place() string {
 	if c.resolved != results.Resolved(".") {
-		place = "in " + printable(c.Dir)
+		return "in " + printable(c.Dir)
 	}
-	if len(all) == 1 {
+	return "here"
+}
+
+func (c *chooser) overview(files []file) string {
+	verb := "are"
+	if len(files) == 1 {
 		verb = "is"
 	}
-	text := fmt.Sprintf("%s %s (%s) %s not sent:", program.Count(len(all), "more file"), place, program.Bytes(uint64(sizeOf(all))), verb)
-	if len(others) > 0 {
-		text += " " + summarize(others)
-	}
-	if len(outputs) > 0 {
-		text += "\n  outputs of earlier runs: " + summarize(outputs)
-	}
+	text := fmt.Sprintf("%s %s (%s) %s not sent: %s\n",
+		program.Count(len(files), "more file"), c.place(), program.Bytes(uint64(sizeOf(files))), verb, summarize(files))
 	if names := describeExcluded(c.all.excluded); len(names) > 0 {
-		text += "\n  left out even after a yes: " + sent.List(names)
+		text += "  left out even after a yes: " + sent.List(names) + "\n"
 	}
-	return text + "\n"
+	if n := c.unsharedNotice(c.all.files); n.Text != "" {
+		text += "  even after a yes, " + n.Text + "; " + n.Hint + "\n"
+	}
+	return text
 }
 
-func (c *chooser) fullList(others, outputs []file) string {
-	var b strings.Builder
-	section := func(title string, lines []string) {
-		if len(lines) > 0 {
-			fmt.Fprintf(&b, "%s:\n  %s\n", title, strings.Join(lines, "\n  "))
-		}
+func (c *chooser) fullList(files []file) string {
+	var lines []string
+	for _, f := range files {
+		lines = append(lines, fmt.Sprintf("%s (%s)", f.path, program.Bytes(uint64(f.bytes))))
 	}
-	withSizes := func(files []file) (lines []string) {
-		for _, f := range files {
-			lines = append(lines, fmt.Sprintf("%s (%s)", f.path, program.Bytes(uint64(f.bytes))))
-		}
-		return lines
+	return section("Left out even after a yes", describeExcluded(c.all.excluded)) + section("Files that a yes sends", lines)
+}
+
+// section lists at most maxFiles lines below a title. It returns "" if there are none.
+func section(title string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
 	}
-	excluded := describeExcluded(c.all.excluded)
-	section("Left out even after a yes", excluded[:min(len(excluded), maxFiles)])
-	section("Outputs of earlier runs, which a yes sends", withSizes(outputs))
-	section("Files that a yes sends", withSizes(others))
-	return b.String()
+	if more := len(lines) - maxFiles; more > 0 {
+		lines = append(lines[:maxFiles], fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("%s:\n  %s\n", title, strings.Join(lines, "\n  "))
 }
 
 // summarize names some files on one line, by their top folders if necessary.
@@ -214,7 +129,7 @@ func describeExcluded(excluded []exclusion) (names []string) {
 	var large []string
 	for _, e := range excluded {
 		switch text := fmt.Sprintf("%s (%s)", printable(e.path), e.reason); e.reason {
-		case unneeded, unlisted:
+		case unlisted:
 		case tooLarge:
 			large = append(large, text)
 		default:

@@ -212,16 +212,20 @@ func (s *search) examineFile(name string) {
 	}
 }
 
-// refuseCount names the subfolder that has the most files.
 func (s *search) refuseCount() {
-	counts, largest := map[string]int{}, ""
+	s.refuse(fmt.Sprint(maxFiles, " other files"), func(file) int64 { return 1 })
+}
+
+// refuse sets the refusal for a limit. It names the subfolder whose files have the most weight, unless those at the top have more.
+func (s *search) refuse(limit string, weightOf func(file) int64) {
+	weights, largest := map[string]int64{}, ""
 	for _, f := range s.files {
 		top := f.path[:strings.IndexByte(f.path, '/')+1]
-		if counts[top]++; counts[top] > counts[largest] {
+		if weights[top] += weightOf(f); weights[top] > weights[largest] {
 			largest = top
 		}
 	}
-	if s.refusal = fmt.Errorf("has more than %d other files", maxFiles); largest != "" {
+	if s.refusal = fmt.Errorf("has more than %s", limit); largest != "" {
 		s.refusal = fmt.Errorf("%w, many of them in %s", s.refusal, largest)
 	}
 }
@@ -249,7 +253,7 @@ func (s *search) excludeLargeFiles() {
 	for large := 0; total > maxBytes; large++ {
 		largest := s.files[0]
 		if large == maxLargeFiles || largest.bytes <= minLargeBytes {
-			s.refusal = fmt.Errorf("has more than %d MiB of other files, such as %s", maxBytes>>20, largest.path)
+			s.refuse(fmt.Sprint(maxBytes>>20, " MiB of other files"), func(f file) int64 { return f.bytes })
 			return
 		}
 		s.exclude(largest.path, tooLarge)

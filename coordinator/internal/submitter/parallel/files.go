@@ -23,44 +23,35 @@ const maxExpansions = manifest.MaxFiles
 // systemPath matches the files that every PC has itself.
 var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 
-// findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent.
-func (j *Job) findFiles(words []word, o *Options) (inputs, folders []string, err error) {
+// findFiles returns the entries for the key inputs. Words that name files or folders are sent.
+func (j *Job) findFiles(words []word, o *Options) (inputs []string, err error) {
 	var implied []word
-	var parents parentFolders
 	for _, w := range words {
 		if w.Role == calls.Excluded || w.Role == calls.Ambiguous {
 			j.recordExclusion(w)
 			continue
 		}
-		if !w.Role.MayBeRead() && w.Role != calls.Output && !w.IsGlob {
+		if !w.Role.MayBeRead() && !w.IsGlob || w.Role == calls.Output {
 			continue
 		}
 		if key, value, found := strings.Cut(w.Value, "="); found && !strings.Contains(key, "/") && !exists(w.Value) {
 			w.Value, w.IsGlob = value, false
 		}
-		names := expansions(w.Value, j.values)
-		for _, name := range names {
-			parents.add(name, w.Role == calls.Output)
-		}
-		if w.Role == calls.Output {
-			continue
-		}
 		if implied = append(implied, j.wholeValuesOf(w)...); w.IsNested {
 			implied = append(implied, w)
 			continue
 		}
-		entries, err := j.inputsFor(w, names, o)
+		entries, err := j.inputsFor(w, expansions(w.Value, j.values), o)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		inputs = append(inputs, entries...)
 	}
 	if inputs, err = j.appendImplied(inputs, implied, o); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	j.warn(parents.warning)
 	slices.Sort(inputs)
-	return withoutCovered(slices.Compact(inputs), nil), parents.names, nil
+	return withoutCovered(slices.Compact(inputs), nil), nil
 }
 
 // inputsFor returns the entries of inputs for a word, whose texts in the units are names. It leaves out the files that the units write,

@@ -272,7 +272,7 @@ func (j *Job) define(c *command, o *Options) error {
 		j.isUntyped[w] = !slices.Contains(c.words, w)
 	}
 	words := slices.Concat(c.words, c.inFunctions)
-	inputs, folders, err := j.findFiles(words, o)
+	inputs, err := j.findFiles(words, o)
 	if err != nil {
 		return err
 	}
@@ -291,8 +291,8 @@ func (j *Job) define(c *command, o *Options) error {
 	j.Definition = manifest.Definition{
 		Name: cmp.Or(o.Name, draft.DefaultLineName), Command: c.argv, Env: env, Units: j.Definition.Units,
 		Packages: manifest.PackageList{Specs: splitPackages(o.Packages), Environment: o.Environment},
-		Inputs:   slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)), Folders: folders,
-		Group: o.Group, Memory: o.Memory, Keep: o.Keep, Cores: o.Cores, Reuse: o.Reuse, MaxFailures: maxFailures, SuccessCodes: o.SuccessCodes,
+		Inputs:   slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)),
+		Group:    o.Group, Memory: o.Memory, Keep: o.Keep, Cores: o.Cores, Reuse: o.Reuse, MaxFailures: maxFailures, SuccessCodes: o.SuccessCodes,
 	}
 	if c.numbered {
 		j.Definition.Units.First = 1

@@ -42,8 +42,8 @@ type CollectOptions struct {
 	Submitted time.Time
 	// Protection limits Replace.
 	Protection Protection
-	// OnDelivered receives each path that counts for Collected.Files. It is optional.
-	OnDelivered func(path string)
+	// Outputs receives the digests of the delivered files by their paths, until it has MaxRecordedOutputs. It is optional.
+	Outputs map[string]jobs.Digest
 	// Flush receives the delivered files, as flush.Method.Files takes them. That includes the files that the target
 	// already had, because an interrupted Collect may have written them. It is optional.
 	Flush func(target *os.Root, names []string) error
@@ -133,7 +133,7 @@ func (c *collection) deliverAll() error {
 		}
 		if reason == "" {
 			if !file.isTrace {
-				c.countDelivered(file.path)
+				c.result.Files, c.unflushed = c.result.Files+1, append(c.unflushed, file.path)
 			}
 			continue
 		}
@@ -146,10 +146,9 @@ func (c *collection) deliverAll() error {
 	return nil
 }
 
-func (c *collection) countDelivered(name string) {
-	c.unflushed = append(c.unflushed, name)
-	if c.result.Files++; c.options.OnDelivered != nil {
-		c.options.OnDelivered(name)
+func (c *collection) addOutput(name string, content jobs.Digest) {
+	if outputs := c.options.Outputs; outputs != nil && len(outputs) < MaxRecordedOutputs {
+		outputs[name] = content
 	}
 }
 
@@ -207,6 +206,7 @@ func (c *collection) write(file *unitFile, existing fs.FileInfo, difference stri
 	if old := c.findEarlier(file.key); old != nil {
 		old.gone = true
 	}
+	c.addOutput(file.path, file.written)
 	return "", false, nil
 }
 
@@ -232,7 +232,8 @@ func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool,
 
 const otherContent = "a file with other content is already there"
 
-// differenceTo describes how the target's file at a path, which may be nil, differs from a unit's. It returns "" if it does not.
+// differenceTo describes how the target's file at a path, which may be nil, differs from a unit's. If it does not, it returns
+// "", and the file counts as an output.
 func (c *collection) differenceTo(file *unitFile, existing fs.FileInfo) (string, error) {
 	if existing == nil {
 		return "it is not there", nil
@@ -247,6 +248,8 @@ func (c *collection) differenceTo(file *unitFile, existing fs.FileInfo) (string,
 		return otherContent, cmp.Or(ourErr, theirErr)
 	case file.executable && !isExecutable(existing.Mode()):
 		return "a file that is not executable is already there", nil
+	case ourErr == nil && theirErr == nil:
+		c.addOutput(file.path, ours)
 	}
 	return "", cmp.Or(ourErr, theirErr)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/folders"
 )
 
@@ -20,6 +21,9 @@ type Delivery struct {
 	Effect folders.Delivery
 	Time   time.Time
 	Marks  []string // of the job; see CollectOptions
+	// Only a file has these. Scope identifies the job's script, grid and group.
+	Content jobs.Digest `json:",omitzero"`
+	Scope   string      `json:",omitzero"`
 }
 
 // For returns the effect as a job with some marks sees it. A folder that another job has created is like one of the user's.
@@ -103,7 +107,7 @@ func (w Written) recordDeliveries(t *target, marks []string) error {
 	all, now := w.deliveredTo(foldersEntry, dir), time.Now()
 	for name, effect := range t.effects {
 		if effect == folders.Created || all[name].Effect != folders.Created { // Removing stale files may have emptied a created folder.
-			all[name] = Delivery{effect, now, marks}
+			all[name] = Delivery{Effect: effect, Time: now, Marks: marks}
 		}
 	}
 	maps.DeleteFunc(all, func(name string, _ Delivery) bool {

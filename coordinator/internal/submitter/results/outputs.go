@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/folders"
 )
 
@@ -18,15 +19,16 @@ const (
 // Outputs is Deliveries for the files that were collected most recently.
 func (w Written) Outputs(dir string) *Deliveries { return w.lookup(outputsEntry, dir) }
 
-// RecordOutputs remembers that some files below dir are results of jobs. Their paths have slashes. marks are those of CollectOptions.
-func (w Written) RecordOutputs(dir string, paths []string, marks ...string) error {
-	if w.Dir == "" || len(paths) == 0 {
+// RecordOutputs remembers that some files below dir are results of jobs. contents has their digests by their paths, which have
+// slashes. scope is that of Delivery, and marks are those of CollectOptions.
+func (w Written) RecordOutputs(dir string, contents map[string]jobs.Digest, scope string, marks ...string) error {
+	if w.Dir == "" || len(contents) == 0 {
 		return nil
 	}
 	target, now := Resolved(dir), time.Now()
 	all := w.deliveredTo(outputsEntry, target)
-	for _, name := range paths {
-		all[name] = Delivery{Effect: folders.Created, Time: now, Marks: marks}
+	for name, content := range contents {
+		all[name] = Delivery{Effect: folders.Created, Time: now, Marks: marks, Content: content, Scope: scope}
 	}
 	newestFirst := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return all[b].Time.Compare(all[a].Time) })
 	for _, name := range newestFirst[min(len(all), MaxRecordedOutputs):] {

@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
 )
 
 func (h *handle) collect(start header) (collectEvent, error) {
@@ -13,7 +14,7 @@ func (h *handle) collect(start header) (collectEvent, error) {
 		return collectEvent{}, err
 	}
 	_, savedBefore := h.server.backups.Saved()
-	o := results.CollectOptions{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue}
+	o := results.CollectOptions{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]jobs.Digest{}}
 	collected, err := results.CollectTree(h.Path, h.Into, scratch, &h.server.backups, o)
 	e := collectEvent{header: start, Withheld: make([]withheldFile, len(collected.Withheld))}
 	if dir, saved := h.server.backups.Saved(); saved > savedBefore {
@@ -22,8 +23,6 @@ func (h *handle) collect(start header) (collectEvent, error) {
 	for i, file := range collected.Withheld {
 		e.Withheld[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
 	}
-	if err == nil {
-		err = h.server.rememberOutputs(os.DirFS(h.Path), h.Into, e.Withheld)
-	}
+	h.server.rememberOutputs(outputPlace{h.Into, h.Scope}, o.Outputs)
 	return e, errors.Join(err, os.RemoveAll(scratch))
 }

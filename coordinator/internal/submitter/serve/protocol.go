@@ -62,6 +62,7 @@ type request struct {
 	Replace      bool     `json:"replace"`
 	Trusted      bool     `json:"trusted"`
 	Now          bool     `json:"now"`
+	Scope        string   `json:"scope"`
 }
 
 // fileRequests returns the requests about the user's files. The last release's Python package sends only those that hello lists.
@@ -283,13 +284,17 @@ type foldersEvent struct {
 
 type offerEvent struct {
 	header
-	Files       []string      `json:"files,omitempty"`
-	Folders     []string      `json:"folders,omitempty"`
-	Unsent      []string      `json:"unsent,omitempty"`
-	Listed      []string      `json:"listed,omitempty"`
-	Whole       bool          `json:"whole"`
-	NeedsAnswer bool          `json:"needs_answer"`
-	Notices     []noticeParts `json:"notices,omitempty"`
+	Files     []string      `json:"files,omitempty"`
+	Folders   []string      `json:"folders,omitempty"`
+	Unsent    []string      `json:"unsent,omitempty"`
+	Listed    []string      `json:"listed,omitempty"`
+	Scope     string        `json:"scope"`
+	Shares    bool          `json:"shares"`
+	Agreed    bool          `json:"agreed"`
+	Final     bool          `json:"final"`
+	Undecided *noticeParts  `json:"undecided,omitempty"`
+	Question  string        `json:"question,omitempty"`
+	Notices   []noticeParts `json:"notices,omitempty"`
 }
 
 type collectEvent struct {

@@ -68,7 +68,7 @@ type server struct {
 
 	mu      sync.Mutex // guards the fields below, and handle.closing
 	handles map[string]*handle
-	outputs map[string][]string // see rememberOutputs
+	outputs map[outputPlace]map[string]jobs.Digest // see rememberOutputs
 	exiting bool
 }
 
@@ -77,7 +77,7 @@ type server struct {
 func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
-		handles: map[string]*handle{}, outputs: map[string][]string{},
+		handles: map[string]*handle{}, outputs: map[outputPlace]map[string]jobs.Digest{},
 	}
 	s.unflushed.Method = o.Flush
 	defer s.out.close()

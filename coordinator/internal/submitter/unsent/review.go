@@ -24,8 +24,9 @@ type Review struct {
 	Accepted []string
 	// Marks and Folders are those of results.CollectOptions.
 	Marks, Folders []string
-	// Offered has the files that the job would get with its whole folder.
+	// Offered has the files that the job would get with its whole folder. Scope is that of results.Delivery.
 	Offered []string
+	Scope   string
 	// Mentioned has the results of Find that may be outputs, until a result shows that they are.
 	Mentioned []Missing
 

@@ -69,7 +69,7 @@ func (s *Source) AddContentFlags(cmd *cobra.Command) {
 	cmdline.AllowFlag(cmd, &s.Allow)
 	cmd.Flags().StringArrayVar(&s.Env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
 	cmd.Flags().StringArrayVar(&s.Accepted.Names, risk.Flag, nil, "go on despite the risk with this `NAME`, such as missing:.env, or a file that looks private; may be repeated")
-	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false prevents that",
+	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false runs without them",
 		func(text string) error {
 			send, err := strconv.ParseBool(text)
 			if s.SendFolder = &send; err != nil {
@@ -108,7 +108,7 @@ func Build(ctx context.Context, con *console.Console, login *logins.Login, s Sou
 	})
 }
 
-// Prepare returns a job's draft. It asks about the folder's other files only if the purpose is a submission.
+// Prepare returns a job's draft. It asks about the folder's other files only if the job is to run.
 func Prepare(ctx context.Context, con *console.Console, login *logins.Login, s Source, purpose draft.Purpose) (*draft.Draft, error) {
 	s.Stdin = con.Stdin
 	o := draft.Options{Purpose: purpose, Notify: con.Notify, Allow: s.Allow, Accepted: s.Accepted, Env: s.Env, CountPrograms: countOnGrid(ctx, login)}
@@ -117,7 +117,7 @@ func Prepare(ctx context.Context, con *console.Console, login *logins.Login, s S
 	}
 	o.Folder = draft.FolderOptions{Send: s.SendFolder, Answers: login.Answers(), TableSource: s.Results.From}
 	o.Folder.OwnFiles = func(m *manifest.Manifest) []fs.FileInfo { return ownFiles(con, s, m) }
-	if purpose == draft.Submit {
+	if purpose == draft.Submit || purpose == draft.RunHere {
 		if user := con.OpenKeyboard(); user != nil {
 			defer user.Close()
 			o.Folder.Terminal = offer.NewTerminal(user, con.Stderr)

@@ -226,7 +226,7 @@ func NewForgetAnswersCommand(con *console.Console, login *Login) *cobra.Command 
 		Use:   "forget-answers [FOLDER]",
 		Short: "Forget whether to send a folder's other files",
 		Long: "forget-answers deletes your answers to the question whether the other files of a folder go with its jobs. The next\n" +
-			"job there sends none of them unless you agree again. FOLDER is the current folder by default. Files that earlier jobs\n" +
+			"job there needs a new decision. FOLDER is the current folder by default. Files that earlier jobs\n" +
 			"have sent stay on the grid until those jobs end.",
 		Example: "  gridctl forget-answers\n  gridctl forget-answers --all",
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {

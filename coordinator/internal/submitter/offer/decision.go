@@ -1,0 +1,194 @@
+package offer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"idlegrid/coordinator/internal/submitter/keyboard"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/undo"
+	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
+)
+
+// DefaultVariable is the environment variable that answers for undecided jobs.
+const DefaultVariable = "GRID_SEND_FOLDER"
+
+// ErrUndecided is wrapped in the error for a job that needs a decision. That error reads as a clause after "because".
+var ErrUndecided = errors.New("your script may need files that are not sent")
+
+// gap is the part of a folder that the stored answers leave undecided. It is the zero value if there is none.
+type gap struct {
+	files    []file
+	obstacle error // is set if there is no offer; see survey.refusal
+}
+
+func (g gap) exists() bool { return len(g.files) > 0 || g.obstacle != nil }
+
+// decide returns the files for a job that runs the user's code, and has no setting.
+func (c *chooser) decide(ctx context.Context) (survey, error) {
+	byDefault, err := strconv.ParseBool(c.Default)
+	if err != nil && c.Default != "" {
+		return survey{}, jobs.Errorf(jobs.Invalid, "%s is %.40q, expected true or false", DefaultVariable, c.Default)
+	}
+	r, err := c.Answers.load(c.resolved)
+	if err != nil {
+		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
+	}
+	g := c.gapIn(r)
+	switch {
+	case !g.exists():
+	case byDefault:
+		return c.chooseAll()
+	case c.Default != "":
+		r.Declined, g = append(r.Declined, c.Script), gap{}
+	case c.Terminal != nil && c.Terminal.IsFree():
+		if r, err = c.askAndRecord(ctx, r); err != nil {
+			return survey{}, err
+		}
+		g = c.gapIn(r)
+	}
+	approved, isApproved := r.approvalFor(c.scope())
+	var chosen survey
+	switch isDeclined := slices.Contains(r.Declined, c.Script); {
+	case !isDeclined && !g.exists() && (isApproved || c.yesLasts(r)):
+		c.choice.IsAgreed = true
+		c.renewApproval(ctx, approved)
+		return c.chooseAll()
+	case isApproved:
+		chosen, err = c.chooseApproved(slices.Concat(approved.Paths, c.unchangedOutputs(c.filesOutside(approved.Paths))))
+	case isDeclined, c.Default != "" && !byDefault:
+		c.choice.IsFinal = true
+	case !g.exists(): // The folder has nothing else to send.
+		c.shareUnitFiles(nil)
+	}
+	if err == nil && g.exists() {
+		err = c.undecided(g)
+	}
+	return chosen, err
+}
+
+// yesLasts reports whether a yes has covered this folder earlier in the same run of make, or the same process of a client.
+func (c *chooser) yesLasts(r folderRecord) bool {
+	return c.HasAgreed || slices.ContainsFunc(r.Approvals, func(a approval) bool {
+		return a.Grid == c.Answers.grid && a.Group == c.Group && a.Make != makeRun{} && a.Make == currentMakeRun()
+	})
+}
+
+func (c *chooser) gapIn(r folderRecord) gap {
+	if slices.Contains(r.Declined, c.Script) || c.all.refusal == nil && c.yesLasts(r) {
+		return gap{}
+	}
+	c.excludeByContent(&c.all)
+	approved, isApproved := r.approvalFor(c.scope())
+	g := gap{files: c.filesOutside(approved.Paths), obstacle: c.all.refusal}
+	large := slices.IndexFunc(c.all.excluded, func(e exclusion) bool { return e.reason == tooLarge })
+	if isApproved {
+		g.files = c.filesOutside(slices.Sorted(slices.Values(slices.Concat(approved.Paths, c.unchangedOutputs(g.files)))))
+	} else if large >= 0 && len(g.files) == 0 {
+		g.obstacle = fmt.Errorf("has more than %d MiB of other files, such as %s", maxBytes>>20, c.all.excluded[large].path)
+	}
+	return g
+}
+
+// unchangedOutputs returns the paths of those files that gridctl has delivered for this script, grid and group.
+func (c *chooser) unchangedOutputs(files []file) (paths []string) {
+	delivered, scopes := results.UserWritten().Outputs(c.Dir), []string{c.scope().checksum(), c.outputScope().checksum()}
+	for _, f := range files {
+		if d := delivered.Of(f.path); slices.Contains(scopes, d.Scope) {
+			if content, err := undo.DigestOf(c.root.Open, f.path); err == nil && content == d.Content { // An unreadable file needs a decision.
+				paths = append(paths, f.path)
+			}
+		}
+	}
+	return paths
+}
+
+// askAndRecord returns the record with the user's answer, or without one if the user has given none.
+func (c *chooser) askAndRecord(ctx context.Context, earlier folderRecord) (folderRecord, error) {
+	return c.update(ctx, earlier, func(r *folderRecord) (isChanged bool, _ error) {
+		g := c.gapIn(*r)
+		if !g.exists() || !c.Terminal.IsFree() { // Another command of make -j has asked meanwhile.
+			return false, nil
+		}
+		isYes, err := c.ask(ctx, g)
+		if errors.Is(err, keyboard.ErrNoAnswer) || err == nil && g.obstacle != nil && !isYes {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+		if *r = c.reload(*r); isYes && g.obstacle == nil { // Other commands ignore the lock while this one is stopped.
+			r.approve(c.approvalOfAll(*r))
+			return true, nil
+		}
+		r.Declined = append(r.Declined, c.Script)
+		c.Notify(notice.Infof("gridctl will not ask again for this script in this folder").WithHint("to be asked again, run gridctl forget-answers"))
+		return true, nil
+	})
+}
+
+// approvalOfAll returns an approval of the whole offer. It keeps the earlier paths that still exist, which this job may name as inputs.
+func (c *chooser) approvalOfAll(r folderRecord) approval {
+	earlier, _ := r.approvalFor(c.scope())
+	paths := slices.Concat(slices.DeleteFunc(earlier.Paths, func(name string) bool { return !c.exists(name) }), pathsOf(c.all.files), c.all.folders)
+	return approval{c.scope(), slices.Compact(slices.Sorted(slices.Values(paths))), currentMakeRun()}
+}
+
+// renewApproval stores that a yes lasts for this run of make, and the new files that it has covered so far. A run on this computer adds
+// no files, because a later submission would send them unseen.
+func (c *chooser) renewApproval(ctx context.Context, approved approval) {
+	c.excludeByContent(&c.all)
+	run := currentMakeRun()
+	hasNewFiles := len(c.filesOutside(approved.Paths)) > 0
+	if isLasting := c.HasAgreed || run != (makeRun{}); !isLasting || !hasNewFiles && approved.Make == run || hasNewFiles && c.IsLocal {
+		return
+	}
+	// The only error is that of ctx, which also ends the caller.
+	_, _ = c.update(ctx, folderRecord{Folder: c.resolved}, func(r *folderRecord) (bool, error) {
+		r.approve(c.approvalOfAll(*r))
+		return true, nil
+	})
+}
+
+// update changes the stored record under the login's lock, so that the concurrent commands of make -j ask one after the other and see each
+// other's answers. If the record cannot be stored, the change counts only for this job.
+func (c *chooser) update(ctx context.Context, r folderRecord, change func(*folderRecord) (isChanged bool, _ error)) (folderRecord, error) {
+	unlock, storeErr := c.Answers.lock(ctx)
+	if err := context.Cause(ctx); err != nil && storeErr != nil {
+		return r, err
+	}
+	r = c.reload(r)
+	isChanged, err := change(&r)
+	if storeErr == nil {
+		if isChanged {
+			storeErr = c.Answers.save(r)
+		}
+		storeErr = errors.Join(storeErr, unlock())
+	}
+	if storeErr != nil && isChanged {
+		c.Notify(notice.Warningf("your answer cannot be remembered: %v", storeErr))
+	}
+	return r, err
+}
+
+// reload keeps a record if the stored one is damaged, which decide has reported.
+func (c *chooser) reload(r folderRecord) folderRecord {
+	if latest, err := c.Answers.load(c.resolved); err == nil {
+		return latest
+	}
+	return r
+}
+
+// undecided returns the error for a gap.
+func (c *chooser) undecided(g gap) error {
+	if g.obstacle != nil {
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "%w, and the folder cannot go with it: %s %w", ErrUndecided, c.resolved, g.obstacle),
+			"name the files that it needs with %s; to run with only the listed files, %s", c.Wording.Inputs, c.Wording.Decline)
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "%w: %s", ErrUndecided, summarize(g.files)),
+		"to send them, %s (%s can then read them)\nto run without them, %s", c.Wording.Send, sent.Job{Group: c.Group}.Readers(), c.Wording.Decline)
+}
