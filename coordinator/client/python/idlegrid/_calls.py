@@ -42,6 +42,8 @@ class Function:
     folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
     other_files: list[str] | None = None  # that go with the folder; None if that is not sent
+    of_other_calls: tuple[Attachment, ...] = ()  # those of attachments that give every call the files of all arguments
+    scope: str = ""  # see _offer.OtherFiles
     notices: list[Notice] = field(default_factory=list)  # about the values and arguments that its calls get or lack
     failures: Failures = field(default_factory=Failures)
 

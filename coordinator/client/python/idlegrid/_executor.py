@@ -51,7 +51,8 @@ class Executor(concurrent.futures.Executor):
         computer sleeps.
     initializer, initargs: a function and its arguments, called in each process on the PCs before it runs the first call of a function.
     env: the environment variables to send: their names, or a mapping from names to values.
-    send_folder: also send the other files of the current folder, except hidden and private ones. By default, a terminal asks once.
+    send_folder: also send the other files of the current folder, except hidden and private ones. By default, a terminal or notebook asks
+        once, and an unattended script gets a GridError if the folder has such files.
     replace_files: let the files that calls write overwrite files with other contents in the current folder.
     exclude: packages that are not installed on the PCs, although the calls' code imports them.
     allow: folders outside the current one from which files may be sent.
@@ -237,7 +238,7 @@ class Executor(concurrent.futures.Executor):
     def _open_named(self, named: NamedMap, fn: object, items: Iterable[object], calls: list[Call], ignore_changes: bool) -> None:
         """Give each call its index in the saved map."""
         function, originals = calls[0].function, named.originals()
-        files = {*function.attachments, *(file for call in calls for file in call.arguments.attachments)}
+        files = {*function.attachments, *(file for call in calls for file in call.arguments.attachments)} - {*function.of_other_calls}
         own_files = (file for file in files if not file.name.startswith(__package__ + "/"))  # An upgrade is not a change.
         digests = fingerprint(fn, items, digest_files(own_files, originals), function.own_modules)
         new_files = set(function.other_files or ()) - named.first_other_files(function.other_files)

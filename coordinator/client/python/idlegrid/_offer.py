@@ -1,6 +1,7 @@
 """Asks gridctl which other files of the current folder go with the calls. gridctl also asks the user, and remembers the answer."""
 
 import contextlib
+import inspect
 import json
 import os
 import stat
@@ -21,8 +22,9 @@ from ._server import Event, Server
 # The number of recent answers that are remembered.
 MAX_ANSWERS = 100
 
-# The folders, functions and destinations about which this process has asked. Later files are mostly the outputs of its own calls.
-_asked: set[tuple[Hashable, Destination]] = set()
+# The folders and destinations that a yes has covered in this process. It then also covers their later files.
+_agreed: set[tuple[str, Destination]] = set()
+_asking = threading.Lock()  # One question at a time reads the keyboard.
 
 Stamps = list[tuple[int, int] | None]
 
@@ -31,13 +33,18 @@ class OtherFiles(NamedTuple):
     attachments: tuple[Attachment, ...] = ()  # files and folders
     unsent: tuple[str, ...] = ()  # the files that send_folder=True would add
     is_sent: bool = False  # The user wants the folder, although it may have no other file.
-    is_whole: bool = False  # The calls have all that a trial run could find missing.
+    of_other_calls: tuple[Attachment, ...] = ()  # the files in the arguments, if every call gets them all
+    scope: str = ""  # under which gridctl records the calls' outputs
 
 
 class _Answer(NamedTuple):
     event: Event
     stamps: Stamps | None  # of the listed folders and the sent files; None if the answer is final
-    is_settled: bool = True  # The stamps were old when the answer came.
+    is_settled: bool = True  # The stamps were old when the answer came. Otherwise the folder may change without new ones.
+    per_call: tuple[str, ...] = ()  # of the request
+
+    def is_current(self) -> bool:
+        return self.stamps is None or self.is_settled and self.stamps == _stamps(self.event)
 
 
 class Offer:
@@ -49,69 +56,91 @@ class Offer:
         self._server, self._progress, self._values, self._setting, self._destination = server, progress, values, setting, destination
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
-        self._latest: dict[object, _Answer] = {}  # by the current folder; see _update
+        self._latest: dict[str, _Answer] = {}  # by the current folder; see _update
         self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's single calls so far
 
-    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[frozenset[str]], folders: Iterable[str]) -> OtherFiles:
-        """Return the other files for some calls of a function. per_call has the files of each call, and folders those that all get anyway."""
+    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[frozenset[str]]) -> OtherFiles:
+        """Return the other files for some calls of a function. per_call has the files of each call.
+
+        Raise GridError if the calls need a decision that the user does not make.
+        """
         function = (current := os.getcwd(), name, own_code := frozenset(script.version for script in scripts if script.version))
         is_map = len(per_call) > 1  # Single calls of a function may come from a loop, and then count together.
-        key = (function, frozenset(shared), folders := tuple(folders), frozenset(per_call) if is_map else None)
+        key = (function, frozenset(shared), frozenset(per_call) if is_map else None)
         with self._lock:
             passed: set[str] = set() if is_map else self._per_call.setdefault(function, set())
             passed.update(*per_call)
             known = self._answers.get(key)
-            if known is None or known.stamps is not None and not self._is_current(known):
+            if known is None or not known.is_current():
                 if len(self._answers) >= MAX_ANSWERS:
                     self._answers.clear()
-                known = self._answers[key] = self._update(known, function, {
-                    "dir": current, "shared": list(shared), "folders": folders, "script": _main_script() if own_code else "",
-                }, passed)
-            is_whole = known.event.get("whole", False) and all(len(files) == len(passed) for files in per_call)
+                known = self._answers[key] = self._update(current, tuple(sorted(passed - shared)), {
+                    "shared": list(shared), "script": _script_name() if own_code else "",
+                })
         event = known.event
         return OtherFiles((*map(folder_named, event.get("folders", ())), *self._attach(event.get("files", ()))),
-                          tuple(event.get("unsent", ())), self._sends_files(event), is_whole)
+                          tuple(event.get("unsent", ())), bool(self._setting or event.get("files")),
+                          tuple(self._attach(known.per_call if event["shares"] else ())), event["scope"])
 
-    def _sends_files(self, event: Event) -> bool:
-        return bool(self._setting or event.get("files"))
-
-    def _is_current(self, answer: _Answer) -> bool:
-        """A folder may change again without a new time stamp. That is worth another search only if its files are sent."""
-        return (answer.is_settled or not self._sends_files(answer.event)) and answer.stamps == _stamps(answer.event)
-
-    def _update(self, earlier: _Answer | None, function: Hashable, description: dict[str, object], per_call: Set[str]) -> _Answer:
-        if earlier and not self._sends_files(earlier.event):
-            return _Answer(earlier.event | {"whole": False}, None)
+    def _update(self, folder: str, per_call: tuple[str, ...], description: dict[str, object]) -> _Answer:
         try:
-            event = self._ask(function, description | {"per_unit": list(per_call)})
+            event = self._ask(folder, description | {"per_unit": per_call})
         except GridError as error:
             # The calls may have filled the folder. Its earlier files can still go, unless one has changed since gridctl checked it.
-            latest = self._latest.get(description["dir"])
-            if latest is None or error.kind != "invalid" or latest.stamps != _stamps(latest.event):
+            latest = self._latest.get(folder)
+            if latest is None or not self._setting or error.kind != "invalid" or not latest.is_current():
                 raise
             self._notify(evidence("unknown", f"later calls get only those files of the folder that went with earlier ones: {error}"))
             return latest
-        only_files = event | {"whole": False, "listed": []}
-        self._latest[description["dir"]] = _Answer(only_files, _stamps(only_files))
+        only_files = event | {"listed": []}
+        self._latest[folder] = _Answer(only_files, _stamps(only_files))
         for notice in map(notice_of, event.get("notices", ())):
             self._progress.note(notice._replace(topic=notice.text.partition(":")[0]))  # Its list of files may keep growing.
+        if event["final"]:
+            return _Answer(event, None)
         stamps = _stamps(event)
-        return _Answer(event, stamps, all(stamp is not None and is_settled(*stamp) for stamp in stamps))
+        return _Answer(event, stamps, all(stamp is not None and is_settled(*stamp) for stamp in stamps), per_call)
 
-    def _ask(self, function: Hashable, description: dict[str, object]) -> Event:
-        path, question = self._server.scratch / "offer.json", (function, self._destination)
-        description |= {"own": [_main_script(), *_output_files()], "group": self._destination.group, "send_folder": self._setting}
-        path.write_text(json.dumps(description), encoding="ascii")
-        event = self._server.ask("offer", path=str(path))
-        if not event.get("needs_answer") or self._destination.local or question in _asked:
-            return event
+    def _ask(self, folder: str, description: dict[str, object]) -> Event:
+        place = folder, self._destination
+        description |= {
+            "dir": folder, "own": [_main_script(), *_output_files()], "group": self._destination.group, "local": self._destination.local,
+            "send_folder": self._setting, "default": os.environ.get("GRID_SEND_FOLDER", ""), "agreed": place in _agreed,
+        }
+        event = self._server.ask_about("offer", description)
+        if "undecided" in event:
+            with _asking:
+                event = self._ask_in_notebook(description) if _is_notebook() else self._ask_on_terminal(description)
+        if "undecided" in event:
+            refusal = notice_of(event["undecided"])
+            raise GridError(str(refusal._replace(level="info", text=f"the calls were not sent, because {refusal.text}")), "denied")
+        if event["agreed"]:
+            _agreed.add(place)
+        return event
+
+    def _ask_on_terminal(self, description: dict[str, object]) -> Event:
         with open_keyboard() as keyboard:
-            if keyboard is None:
-                return event
-        with self._progress.paused(leaves_line_open=False):
-            self._server.ask_user(path)
-        _asked.add(question)
-        return self._server.ask("offer", path=str(path))
+            has_terminal = keyboard is not None
+        if has_terminal:
+            path = self._server.scratch / "offer.json"
+            path.write_text(json.dumps(description), encoding="ascii")
+            with self._progress.paused(leaves_line_open=False):
+                self._server.ask_user(path)
+        return self._server.ask_about("offer", description)
+
+    def _ask_in_notebook(self, description: dict[str, object]) -> Event:
+        replies: list[str] = []
+        while "question" in (event := self._server.ask_about("offer", description | {"replies": replies})):
+            if threading.current_thread() is not threading.main_thread():  # Only that one has the cell's input.
+                break
+            introduction, _, question = event["question"].rpartition("\n")  # A notebook shows a prompt on one line.
+            try:
+                with self._progress.paused(leaves_line_open=False):
+                    print(introduction, end="\n" if introduction else "", flush=True)
+                    replies.append(input(question))
+            except (EOFError, NotImplementedError):  # A tool such as nbconvert runs the notebook.
+                break
+        return event
 
     def _attach(self, names: Iterable[str]) -> Iterator[Attachment]:
         for name in names:
@@ -129,6 +158,17 @@ def _stamp_of(name: str) -> tuple[int, int] | None:
     except OSError:  # The next search judges it.
         return None
     return status.st_mtime_ns, status.st_ctime_ns
+
+
+def _is_notebook() -> bool:
+    """A kernel replaces input while a cell runs. The builtin one would take piped data for the answer."""
+    return "ipykernel" in sys.modules and not inspect.isbuiltin(input)
+
+
+def _script_name() -> str:
+    """Return the name under which an answer is remembered. Jupyter names each notebook in a variable."""
+    notebook = os.environ.get("JPY_SESSION_NAME") if "ipykernel" in sys.modules else None
+    return notebook or _main_script()
 
 
 def _main_script() -> str:

@@ -89,13 +89,15 @@ class Preparer:
         inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
         passed = [file for pickled in arguments for file in pickled.attachments if file.name]
         common = [*stored.attachments, *inputs, *modules, *additions, *changed.attachments]
-        others = self._other_files(name, common, arguments, folders, scripts)
+        others = self._other_files(name, common, arguments, scripts)
+        of_other_calls = (folder_named(".", others.of_other_calls),) if others.of_other_calls else ()
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
-            attachments=(*stored.attachments, *inputs, *modules, state,
+            attachments=(*stored.attachments, *inputs, *modules, state, *of_other_calls,
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
             folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key),
             other_files=[file.name for file in others.attachments if file.key] if others.is_sent else None,
+            of_other_calls=of_other_calls, scope=others.scope,
             references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress, self._notify),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed), unused_attributes=attributes.unused,
@@ -103,7 +105,7 @@ class Preparer:
                       *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
             user_files={
                 "matches inputs=": inputs,
-                f"an argument of {name} has its path": passed,
+                f"an argument of {name} has its path": [*passed, *others.of_other_calls],
                 f"a variable of {name} has its path": [*stored.attachments, *changed.attachments],
                 "an imported module": [file for file in modules if not file.name.startswith(f"{__package__}/")],
                 "part of an imported package": additions,
@@ -128,18 +130,16 @@ class Preparer:
         if self._settings.leaves_windows:
             lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES, topic="may-differ")
                       for text in pickler.files.with_backslashes[:1]]
-        given = {name for _, name in self._settings.inputs} | {file.name for file in others.attachments}
+        given = {name for _, name in self._settings.inputs} | {file.name for file in (*others.attachments, *others.of_other_calls)}
         lacks += [lack for lack in pickler.files.take_lacks()
                   if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
         function.notices = notices + evidence_of(lacks, self._settings.is_public, others.unsent)
         self.unsent.add(function, calls, scripts, others.unsent)
         return calls
 
-    def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], folders: tuple[Attachment, ...],
-                     scripts: list[Script]) -> OtherFiles:
+    def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], scripts: list[Script]) -> OtherFiles:
         names_of = functools.cache(lambda attachments: frozenset(file_names(attachments)))  # Many calls may have the same files.
-        return self._offer.select(name, scripts, set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments],
-                                  (folder.name for folder in folders))
+        return self._offer.select(name, scripts, set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments])
 
     def _is_empty_folder(self, name: str, among: tuple[Attachment, ...]) -> bool:
         return any(folder.name == name for folder in among) and not self._listings.entries(os.path.abspath(name))

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from ._calls import Function
 from ._decode_objects import quote
 from ._files import OUTSIDE_FOLDER, Attachment
 from ._flush import flush
@@ -56,12 +57,12 @@ class Returned:
         self._withhold(changes.files, project, dict.fromkeys(names := _names_in(changes), ""), flush_now=False)
         return str(self._kept / str(self._count)) if names else ""
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None,
-                find_input: FindInput) -> tuple[list[str], list[Notice]]:
+    def deliver(self, changes: Changes, function: Function, named: NamedMap | None, find_input: FindInput) -> tuple[list[str], list[Notice]]:
         """Copy a unit's files into the project's folder. Return their names, and the evidence that the folder is not as after a run here.
 
-        submitted is the time of its first call.
+        function is that of the unit's first call.
         """
+        project, submitted = function.folder, function.submitted
         self._count += 1
         names = _names_in(changes)
         for name in names.intersection(changes.executable):
@@ -74,7 +75,8 @@ class Returned:
             return [], found
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted, now=flush_now)
+        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted, now=flush_now,
+                                  scope=function.scope)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         found += self._withhold(changes.files, project, refused, flush_now)
         if backups := answer.get("backups"):

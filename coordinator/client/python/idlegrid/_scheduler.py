@@ -503,7 +503,7 @@ class Scheduler:
             if kept := self._returned.keep(changes, function.folder):
                 risk.args = (f"{risk}\nhint: the files that the calls wrote are in {kept}",)
         else:
-            delivered, found = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name))
+            delivered, found = self._returned.deliver(changes, function, named, lambda name: inputs().get(name))
             self._unsent.files_arrived(delivered)
             risk = self._risks.judge(found, consequence)
         if risk and named and not self._local:

@@ -116,11 +116,13 @@ func (r *reviewer) addSaved(sink *collect.Folder) error {
 }
 
 // reportedMissing returns the files that accepted runs have reported as missing, by name. A file that the job sends counts only if some
-// units lack it, and the message is the system's.
+// units lack it, and the message is the system's. It then stands for its whole folder, because other units need its neighbours.
 func (r *reviewer) reportedMissing(inputs func() map[string]manifest.Role) (missing []unsent.Missing) {
 	for key, m := range r.reported {
-		if role, isSent := inputs()[m.Name]; !isSent || role == manifest.RolePerUnit && key.isSystem {
+		if role, isSent := inputs()[m.Name]; !isSent {
 			missing = append(missing, m)
+		} else if role == manifest.RolePerUnit && key.isSystem {
+			missing = append(missing, unsent.Missing{Kind: m.Kind, Name: unsent.GroupOf(m.Name), Reason: m.Reason})
 		}
 	}
 	slices.SortFunc(missing, func(a, b unsent.Missing) int {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/folders"
@@ -33,7 +34,11 @@ func ExplainFailure(spec *manifest.Spec, stderr []byte) Advice {
 	for _, m := range unsent.ReportedMissing(spec.Dir, stderr) {
 		info, err := os.Stat(filepath.Join(spec.Dir, filepath.FromSlash(m.Name)))
 		switch dir := path.Dir(m.Name); {
-		case err != nil, m.Kind == unsent.Outside, sent[m.Name], slices.Contains(spec.Inputs, m.Name), slices.Contains(spec.UnitInputs, m.Name):
+		case err != nil, m.Kind == unsent.Outside, sent[m.Name], slices.Contains(spec.Inputs, m.Name):
+		case slices.Contains(spec.UnitInputs, m.Name):
+			if group := unsent.GroupOf(m.Name); !spec.Job.SharesUnitFiles() && strings.Contains(m.Reason, "No such file") {
+				return Advice{Cause: fmt.Sprintf("each unit gets only its own part of %q", group), Input: group}
+			}
 		case m.Kind == unsent.Folder && spec.Job.IsNative():
 			return Advice{Cause: fmt.Sprintf("the folder %q does not exist in the unit", m.Name), Folder: m.Name}
 		case m.Kind == unsent.Folder:

@@ -100,6 +100,14 @@ func locateReported(dir, name string) Missing {
 	return Missing{}
 }
 
+// GroupOf returns the input that sends a file with its neighbours: its folder, or a glob in the job's own folder.
+func GroupOf(name string) string {
+	if dir := path.Dir(name); dir != "." {
+		return dir
+	}
+	return patternOf(name)
+}
+
 // HadFolder reports whether a result of ReportedMissing is a folder that the units get, or that one has created after a first attempt.
 func (r *Review) HadFolder(m Missing) bool {
 	return r.SentFolders[m.Name] || m.Kind == Folder && slices.ContainsFunc(pathsIn(m.Reason), func(name string) bool { return r.Written[name] })
