@@ -42,7 +42,7 @@ func TestSelect(t *testing.T) {
 		"__pycache__/x.pyc|.git/objects/aa/|venv/pyvenv.cfg|venv/lib/|fit-results/job.json|fit-results/units/0/|parallel-results-x/|1/2/x"
 	for name, c := range map[string]struct {
 		shell, code, values, created, filled string
-		others                               Unmentioned
+		addsEmpty                            bool
 		atHome                               bool
 		want                                 string
 	}{
@@ -72,9 +72,8 @@ func TestSelect(t *testing.T) {
 		"a hidden folder":           {shell: "cd .cache", want: ".cache"},
 		"folders of tools":          {shell: "ls .git venv __pycache__ parallel-results-x"},
 		"a results folder":          {shell: "cd fit-results", want: "fit-results"},
-		"empty ones":                {others: EmptyOnes, shell: "cat res/x.txt", want: "empty|res/b"},
-		"one that was empty":        {others: EmptyOnes, filled: "figures", want: "empty|figures"},
-		"top level":                 {others: TopLevel, want: "1|empty|figures|fit-results|hr|my plots|res|src|venv"},
+		"empty ones":                {addsEmpty: true, shell: "cat res/x.txt", want: "empty|res/b"},
+		"one that was empty":        {addsEmpty: true, filled: "figures", want: "empty|figures"},
 
 		"created":                         {shell: "mkdir -p figures 'my plots'; cd figures"},
 		"created in Python":               {code: `Path("figures").mkdir(); os.mkdir("./hr/")`},
@@ -95,8 +94,7 @@ func TestSelect(t *testing.T) {
 		"created in another way":          {shell: "cp -r x res/$1", created: "res/a", want: "res/b"},
 		"mkdir in a value":                {values: "mkdir figures && touch figures/x"},
 		"mkdir that may run at home":      {code: `os.mkdir("figures")`, atHome: true, want: "figures"},
-		"top level, and created":          {others: TopLevel, shell: "mkdir -p figures empty", created: "figures|hr", want: "1|empty|figures|fit-results|hr|my plots|res|src|venv"},
-		"an empty one that is created":    {others: EmptyOnes, shell: "mkdir empty"},
+		"an empty one that is created":    {addsEmpty: true, shell: "mkdir empty"},
 		"mkdir after a # in a string":     {code: `print(' #'); os.mkdir('figures')`},
 		"mkdir in a comment":              {shell: "cd figures # mkdir figures", want: "figures"},
 		"mkdir of similar names":          {shell: "mkdir figures2 myfigures; cd figures", want: "figures"},
@@ -105,7 +103,7 @@ func TestSelect(t *testing.T) {
 	} {
 		got := Select(Job{
 			FS: treeOf(project), Command: Code{c.shell, c.shell}, Scripts: scriptsOf(c.code), Values: [][]string{strings.Split(c.values, "|")},
-			Unmentioned: c.others, RunsPartlyAtHome: c.atHome, HasInputs: map[string]bool{"src": true}, Room: MaxBytes,
+			AddsEmptyOnes: c.addsEmpty, RunsPartlyAtHome: c.atHome, HasInputs: map[string]bool{"src": true}, Room: MaxBytes,
 			DeliveryOf: func(name string) Delivery {
 				if slices.Contains(strings.Split(c.created, "|"), name) {
 					return Created
@@ -132,11 +130,11 @@ func TestFoldersOfUnitsAreNotListed(t *testing.T) {
 }
 
 func TestLimit(t *testing.T) {
-	tree := treeOf("figures/old/|top/x")
+	tree := treeOf("figures/old/|top/")
 	for i := range 1000 {
 		tree[fmt.Sprintf("big/s%040d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
 	}
-	got := Select(Job{FS: tree, Command: Code{"cd big figures", "cd big figures"}, Unmentioned: TopLevel, Room: MaxBytes})
+	got := Select(Job{FS: tree, Command: Code{"cd big figures", "cd big figures"}, AddsEmptyOnes: true, Room: MaxBytes})
 	paths, bytes := pathsOf(got), 0
 	for _, name := range paths {
 		bytes += Size(name)

@@ -20,7 +20,7 @@ func TestDefinitionEqualsItsYAML(t *testing.T) {
 		{Split: "a.csv", Header: "1", Records: 1},
 	} {
 		d := &Definition{
-			Name: "j", Command: []string{"cat"}, Env: []EnvVar{{Name: "A%%", Value: ""}}, Inputs: []string{"pkg"}, Folders: []string{"out"},
+			Name: "j", Command: []string{"cat"}, Env: []EnvVar{{Name: "A%%", Value: ""}}, Inputs: []string{"pkg"},
 			Packages: PackageList{Specs: []string{"numpy>=1,<3"}}, Cores: 2, Reuse: true, Retries: "0", MaxFailures: "unlimited", Units: units,
 		}
 		text, textErr := d.YAML()
@@ -32,7 +32,7 @@ func TestDefinitionEqualsItsYAML(t *testing.T) {
 		if !reflect.DeepEqual([]any{defined.Job, defined.Table}, []any{read.Job, read.Table}) {
 			t.Errorf("got %+v, and from\n%s%+v", defined.Job, text, read.Job)
 		}
-		if got := strings.Join(append(defined.Inputs, defined.Job.Folders...), " "); got != "pkg/a.py out" {
+		if got := strings.Join(defined.Inputs, " "); got != "pkg/a.py" {
 			t.Errorf("the files and folders are %s", got)
 		}
 	}

@@ -15,11 +15,11 @@ func TestOtherFiles(t *testing.T) {
 		"step.py": "import helper, withheld", "helper.py": "os.environ['GRID_UNIT']", "withheld.py": "",
 	})
 	const job = "name: j\ncommand: python run.py\nreuse: true\nunits: {parameters: {a: [1, 2]}}\nsend_folder: true"
-	options := manifest.Options{OtherFiles: func(_ *manifest.Spec, setting *bool) (files, folders []string, _ error) {
+	options := manifest.Options{OtherFiles: func(_ *manifest.Spec, setting *bool, _ []string) (manifest.Others, error) {
 		if setting == nil || !*setting {
-			return nil, nil, errors.ErrUnsupported
+			return manifest.Others{}, errors.ErrUnsupported
 		}
-		return []string{"helper.py", "setup.py", "step.py"}, []string{"a", "a/b", "a/b/c"}, nil
+		return manifest.Others{Files: []string{"helper.py", "setup.py", "step.py"}, Folders: []string{"a", "a/b", "a/b/c"}}, nil
 	}}
 	spec, err := options.Read(strings.NewReader(job), "job.yaml", dir)
 	if err != nil {

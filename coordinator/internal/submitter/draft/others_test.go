@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
 
@@ -22,7 +23,7 @@ func checked(t *testing.T, keys string) *Draft {
 	return d
 }
 
-func identityOf(t *testing.T, d *Draft) jobs.Digest {
+func planOf(t *testing.T, d *Draft) *plan.Plan {
 	t.Helper()
 	build, err := d.Spec.Build(jobs.KeyID{1}, time.Now())
 	if err != nil {
@@ -32,7 +33,7 @@ func identityOf(t *testing.T, d *Draft) jobs.Digest {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p.Identity
+	return p
 }
 
 func TestOtherFilesChangeTheSeedsOnlyWithReuse(t *testing.T) {
@@ -41,8 +42,34 @@ func TestOtherFilesChangeTheSeedsOnlyWithReuse(t *testing.T) {
 		"command: sh run.sh\n": false, "command: 'true'\n": false, "command: sh run.sh\nreuse: true\n": true,
 	} {
 		without, with := checked(t, keys+"units: 2"), checked(t, keys+"units: 2\nsend_folder: true")
-		if got := identityOf(t, without) != identityOf(t, with); got != changes || !slices.Contains(with.Spec.Inputs, "lib/deep/b") {
+		if got := planOf(t, without).Identity != planOf(t, with).Identity; got != changes || !slices.Contains(with.Spec.Inputs, "lib/deep/b") {
 			t.Errorf("%q: the seeds change: %t; the inputs are %q", keys, got, with.Spec.Inputs)
+		}
+	}
+}
+
+func TestEveryUnitGetsTheFilesOfTheOthers(t *testing.T) {
+	const job = "command: sh run.sh ${file}\nunits: {files: data/*}\n"
+	inFolderWith(t, map[string]string{"run.sh": "true", "data/1": "1", "data/2": "2"})
+	alone := planOf(t, checked(t, job+"send_folder: false"))
+	for keys, want := range map[string]string{
+		"send_folder: true":  "data/1 data/2 run.sh |",
+		"":                   "data/1 data/2 run.sh |", // There is nothing else to decide about.
+		"send_folder: false": "run.sh | data/2",
+
+		"send_folder: true\nreuse: true":           "run.sh | data/2",
+		"send_folder: true\nrestart_files: data/*": "run.sh | data/2",
+	} {
+		p, got := planOf(t, checked(t, job+keys)), []string{}
+		unit, err := p.Unit(1)
+		for _, in := range slices.Concat(p.Shared(), []manifest.Input{{Path: "|"}}, unit.Inputs) {
+			got = append(got, in.Path)
+		}
+		if err != nil || strings.Join(got, " ") != want || !p.Manifest.Reuses() && p.Identity != alone.Identity {
+			t.Errorf("%q: got %q, %v, and the same seeds: %t", keys, got, err, p.Identity == alone.Identity)
+		}
+		if isSkipped := slices.Contains(p.Manifest.Features, "shared-unit-files"); isSkipped != (len(unit.Inputs) == 0) {
+			t.Errorf("%q: earlier agents skip the job: %t", keys, isSkipped)
 		}
 	}
 }
@@ -81,11 +108,12 @@ func TestAScriptKeepsItsAnswerWhenItCallsAnother(t *testing.T) {
 }
 
 func TestOnlyOwnCodeGetsAQuestion(t *testing.T) {
-	inFolderWith(t, map[string]string{"run.sh": "true", "tool.py": "", "a.txt": ""})
+	inFolderWith(t, map[string]string{"run.sh": "true", "tool.py": "", "a.txt": "", "sum.awk": ""})
 	seen := map[string]string{}
 	for command, want := range map[string]bool{
 		"sh run.sh": true, "timeout 1h python tool.py": true, "python -m tool": true, "python -c 'print(1)'": true, "python -c 'print(2)'": true,
-		"sort a.txt": false, "sh -c 'sort a.txt | wc'": false, "python -m json.tool": false,
+		"awk -F, -v a=1 -f sum.awk a.txt": true, "sh -c 'sort a.txt | gawk -fother.awk'": true, "make -B all": true, "python -m pytest": true,
+		"awk -F f '{print}' a.txt": false, "sort a.txt": false, "sh -c 'sort a.txt | wc'": false, "python -m json.tool": false,
 	} {
 		script := ownCodeOf(checked(t, "units: 1\ncommand: "+command).Spec)
 		if (script != "") != want || want && seen[script] != "" {

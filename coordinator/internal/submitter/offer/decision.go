@@ -35,41 +35,42 @@ func (c *chooser) decide(ctx context.Context) (survey, error) {
 	if err != nil && c.Default != "" {
 		return survey{}, jobs.Errorf(jobs.Invalid, "%s is %.40q, expected true or false", DefaultVariable, c.Default)
 	}
-	r, err := c.Answers.load(c.resolved)
-	if err != nil {
-		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
-	}
+	r := c.load()
 	g := c.gapIn(r)
-	switch {
-	case !g.exists():
-	case byDefault:
+	switch _, isApproved := r.approvalFor(c.scope()); {
+	case g.exists() && byDefault:
 		return c.chooseAll()
-	case c.Default != "":
+	case c.Default != "" && !byDefault && (g.exists() || !isApproved && !c.yesLasts(r)):
 		r.Declined, g = append(r.Declined, c.Script), gap{}
-	case c.Terminal != nil && c.Terminal.IsFree():
+	case g.exists() && c.Terminal != nil && c.Terminal.IsFree():
 		if r, err = c.askAndRecord(ctx, r); err != nil {
 			return survey{}, err
 		}
 		g = c.gapIn(r)
 	}
-	approved, isApproved := r.approvalFor(c.scope())
-	var chosen survey
-	switch isDeclined := slices.Contains(r.Declined, c.Script); {
-	case !isDeclined && !g.exists() && (isApproved || c.yesLasts(r)):
-		c.choice.IsAgreed = true
-		c.renewApproval(ctx, approved)
-		return c.chooseAll()
-	case isApproved:
-		chosen, err = c.chooseApproved(slices.Concat(approved.Paths, c.unchangedOutputs(c.filesOutside(approved.Paths))))
-	case isDeclined, c.Default != "" && !byDefault:
-		c.choice.IsFinal = true
-	case !g.exists(): // The folder has nothing else to send.
-		c.shareUnitFiles(nil)
-	}
+	chosen, err := c.follow(ctx, r, g.exists())
 	if err == nil && g.exists() {
 		err = c.undecided(g)
 	}
 	return chosen, err
+}
+
+// follow returns the files that the answers send.
+func (c *chooser) follow(ctx context.Context, r folderRecord, hasGap bool) (survey, error) {
+	approved, isApproved := r.approvalFor(c.scope())
+	switch isDeclined := slices.Contains(r.Declined, c.Script); {
+	case !isDeclined && !hasGap && (isApproved || c.yesLasts(r)):
+		c.choice.IsAgreed = true
+		c.renewApproval(ctx, approved)
+		return c.chooseAll()
+	case isApproved:
+		return c.chooseApproved(c.withUnchangedOutputs(approved.Paths))
+	case isDeclined:
+		c.choice.IsFinal = true
+	case !hasGap: // The folder has nothing else to send.
+		c.shareUnitFiles(nil)
+	}
+	return survey{}, nil
 }
 
 // yesLasts reports whether a yes has covered this folder earlier in the same run of make, or the same process of a client.
@@ -88,23 +89,25 @@ func (c *chooser) gapIn(r folderRecord) gap {
 	g := gap{files: c.filesOutside(approved.Paths), obstacle: c.all.refusal}
 	large := slices.IndexFunc(c.all.excluded, func(e exclusion) bool { return e.reason == tooLarge })
 	if isApproved {
-		g.files = c.filesOutside(slices.Sorted(slices.Values(slices.Concat(approved.Paths, c.unchangedOutputs(g.files)))))
+		g.files = c.filesOutside(c.withUnchangedOutputs(approved.Paths))
 	} else if large >= 0 && len(g.files) == 0 {
 		g.obstacle = fmt.Errorf("has more than %d MiB of other files, such as %s", maxBytes>>20, c.all.excluded[large].path)
 	}
 	return g
 }
 
-// unchangedOutputs returns the paths of those files that gridctl has delivered for this script, grid and group.
-func (c *chooser) unchangedOutputs(files []file) (paths []string) {
+// withUnchangedOutputs adds to some sorted paths the files that gridctl has delivered for this script, grid and group.
+func (c *chooser) withUnchangedOutputs(approved []string) []string {
+	paths := slices.Clone(approved)
 	delivered, scopes := results.UserWritten().Outputs(c.Dir), []string{c.scope().checksum(), c.outputScope().checksum()}
-	for _, f := range files {
+	for _, f := range c.filesOutside(approved) {
 		if d := delivered.Of(f.path); slices.Contains(scopes, d.Scope) {
 			if content, err := undo.DigestOf(c.root.Open, f.path); err == nil && content == d.Content { // An unreadable file needs a decision.
 				paths = append(paths, f.path)
 			}
 		}
 	}
+	slices.Sort(paths)
 	return paths
 }
 
@@ -175,7 +178,16 @@ func (c *chooser) update(ctx context.Context, r folderRecord, change func(*folde
 	return r, err
 }
 
-// reload keeps a record if the stored one is damaged, which decide has reported.
+// load returns an empty record if the stored one is damaged.
+func (c *chooser) load() folderRecord {
+	r, err := c.Answers.load(c.resolved)
+	if err != nil {
+		c.Notify(notice.Warningf("your earlier answer about this folder's files does not count: %v", err).WithHint("gridctl forget-answers deletes it"))
+	}
+	return r
+}
+
+// reload keeps a record if the stored one is damaged, which load has reported.
 func (c *chooser) reload(r folderRecord) folderRecord {
 	if latest, err := c.Answers.load(c.resolved); err == nil {
 		return latest

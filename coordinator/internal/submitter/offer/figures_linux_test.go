@@ -35,7 +35,7 @@ func BenchmarkFiguresSearch(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			start := processCPU(b)
 			for b.Loop() {
-				if got, err := Choose(b.Context(), Job{Dir: dir, Sent: sent}, Options{}); err != nil || got.IsWhole(nil) != (sent != nil) {
+				if got, err := Choose(b.Context(), Job{Dir: dir, Sent: sent}, Options{}); err != nil || (len(got.Listed) > 0) != (sent != nil) {
 					b.Fatalf("%v, or a wrong result", err)
 				}
 			}

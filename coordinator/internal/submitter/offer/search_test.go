@@ -2,7 +2,6 @@ package offer
 
 import (
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -60,7 +59,7 @@ func sendAll(t testing.TB, j Job) (c Choice, messages string, err error) {
 }
 
 func TestExclusions(t *testing.T) {
-	const named, silent, whole = "named", "silent", "whole"
+	const named, silent = "named", "silent"
 	for name, c := range map[string]struct {
 		files  map[string]string
 		effect string
@@ -79,11 +78,11 @@ func TestExclusions(t *testing.T) {
 		"caches":                {map[string]string{"cache/a": "", "fit_cache/b": "", "target/CACHEDIR.TAG": "", "target/c": ""}, named},
 		"logs":                  {map[string]string{"run.LOG": "", "lib/a.log": "", "nohup.out": ""}, named},
 		"excluded by the job":   {map[string]string{"skip.me": ""}, named},
-		"environments":          {map[string]string{"env/conda-meta/a": "", "lib/v/pyvenv.cfg": "", ".venv/pyvenv.cfg": "", "node_modules/a": ""}, whole},
-		"the caches of tools":   {map[string]string{"lib/__pycache__/a.pyc": "", ".DS_Store": "", ".ipynb_checkpoints/a": ""}, whole},
-		"gridctl's folders":     {map[string]string{"parallel-results-gridctl-a/b": "", ".gridctl-parallel-results-gridctl-a-packages/b": ""}, whole},
-		"the command's own":     {map[string]string{"own.csv": "", "own/job.json": "", "own/units/0/stdout": ""}, whole},
-		"an empty cache folder": {map[string]string{"cache/": ""}, whole},
+		"environments":          {map[string]string{"env/conda-meta/a": "", "lib/v/pyvenv.cfg": "", ".venv/pyvenv.cfg": "", "node_modules/a": ""}, silent},
+		"the caches of tools":   {map[string]string{"lib/__pycache__/a.pyc": "", ".DS_Store": "", ".ipynb_checkpoints/a": ""}, silent},
+		"gridctl's folders":     {map[string]string{"parallel-results-gridctl-a/b": "", ".gridctl-parallel-results-gridctl-a-packages/b": ""}, silent},
+		"the command's own":     {map[string]string{"own.csv": "", "own/job.json": "", "own/units/0/stdout": ""}, silent},
+		"an empty cache folder": {map[string]string{"cache/": ""}, silent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.files["run.py"], c.files["lib/a.dat"] = "", ""
@@ -97,9 +96,6 @@ func TestExclusions(t *testing.T) {
 			got, messages, err := sendAll(t, j)
 			if err != nil || !slices.Equal(got.Files, []string{"lib/a.dat"}) || (messages != "") != (c.effect == named) {
 				t.Errorf("sent %q, %v, with the messages %q", got.Files, err, messages)
-			}
-			if runtime.GOOS == "linux" && got.IsWhole(got.Folders) != (c.effect == whole) {
-				t.Errorf("IsWhole: %t", got.IsWhole(got.Folders))
 			}
 		})
 	}
@@ -117,13 +113,6 @@ func TestEveryOtherFileAndFolderIsOffered(t *testing.T) {
 	}
 	if !slices.Contains(got.Folders, "a/b/c/d") {
 		t.Errorf("the folders are %q", got.Folders)
-	}
-}
-
-func TestAMissingFolderKeepsTheTrialRuns(t *testing.T) {
-	got, err := Choose(t.Context(), Job{Dir: put(t, t.TempDir(), map[string]string{"1/2/": ""})}, Options{})
-	if err != nil || got.IsWhole([]string{"1"}) || !got.IsWhole([]string{"1/2"}) {
-		t.Errorf("%+v, %v", got, err)
 	}
 }
 
@@ -152,6 +141,13 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+func TestTheRefusalNamesTheLargestFolder(t *testing.T) {
+	dir := putSized(t, putSized(t, t.TempDir(), "many/%d", 100, 1), "heavy/deep/%d", 17, 4<<20)
+	if _, _, err := sendAll(t, Job{Dir: dir}); !strings.HasSuffix(fmt.Sprint(err), "64 MiB of other files, many of them in heavy/") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestTheJobsOwnFilesDoNotCountTowardsTheLimits(t *testing.T) {
 	j := Job{Dir: put(t, putSized(t, t.TempDir(), "data/%d", 1500, 0), map[string]string{"data/rate": ""})}
 	for i := range 1500 {
@@ -174,14 +170,6 @@ func TestAHomeFolderIsNeverOffered(t *testing.T) {
 		if isHome(dir) != want {
 			t.Errorf("isHome(%q) is %t", dir, !want)
 		}
-	}
-}
-
-// TestTheREADMEsBlockGetsNoQuestion checks that the repository, in which that block runs, is above the limits.
-func TestTheREADMEsBlockGetsNoQuestion(t *testing.T) {
-	got, err := Choose(t.Context(), Job{Dir: "../../../..", Script: "mean.py"}, Options{Answers: Answers{dir: t.TempDir()}})
-	if _, statErr := fs.Stat(os.DirFS("../../../.."), "README.md"); statErr != nil || err != nil || got.NeedsAnswer {
-		t.Errorf("NeedsAnswer: %t, %v, %v", got.NeedsAnswer, err, statErr)
 	}
 }
 

@@ -38,8 +38,18 @@ func inProject(t *testing.T) {
 func TestUnitsCanWriteIntoAResultsFolder(t *testing.T) {
 	inProject(t)
 	must(t, os.CopyFS(".", fstest.MapFS{"fit-results/job.json": {}, "fit-results/units/000000/stdout": {}}))
-	if got := planOf(t, "cat¦:::¦data/a.csv", Options{}).Manifest.Folders; !slices.Contains(got, "fit-results") {
+	if got := planOf(t, "cat {} >fit-results/{/}¦:::¦data/a.csv", Options{}).Manifest.Folders; !slices.Contains(got, "fit-results") {
 		t.Errorf("the folders %q lack fit-results", got)
+	}
+}
+
+func TestALineSendsOnlyTheFoldersThatItMentions(t *testing.T) {
+	inProject(t)
+	must(t, os.CopyFS(".", fstest.MapFS{"layoffs/list.txt": {}}))
+	for line, want := range map[string]string{"gzip¦:::¦data/a.csv": "", "sort {} >out/{/}¦:::¦data/a.csv": "out/2020"} {
+		if got := strings.Join(planOf(t, line, Options{}).Manifest.Folders, " "); got != want {
+			t.Errorf("%s sends the folders %q", line, got)
+		}
 	}
 }
 
@@ -61,7 +71,7 @@ func draftOf(t *testing.T, j *Job) (_ *draft.Draft, warnings []string) {
 			warnings = append(warnings, n.Text)
 		}
 	}
-	d, err := draft.Prepare(t.Context(), draft.Source{Line: &j.Line}, draft.Options{Purpose: draft.Save, Notify: notify})
+	d, err := draft.Prepare(t.Context(), draft.Source{Line: &j.Line}, draft.Options{Purpose: draft.Save, Notify: notify, Folder: draft.FolderOptions{Send: new(false)}})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, yamlOf(t, j))
 	}
@@ -105,16 +115,16 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 	inProject(t)
 	const files = "¦:::¦data/a.csv¦data/b c.csv"
 	for line, want := range map[string]string{
-		"python¦fit.py¦{}¦new/{/.}.csv" + files:               "fit.py helpers.py | data/a.csv | data out",
-		"cat¦--index={.}.idx¦list.txt" + files:                "list.txt | data/a.idx | data out",
-		"python fit.py <{} >out/2020/{/.}.txt" + files:        "fit.py helpers.py | data/a.csv | data out out/2020",
-		"cat $PWD/list.txt {}" + files:                        "list.txt | data/a.csv | data out",
-		":::¦python fit.py <list.txt >new.txt¦cat data/a.csv": "data/a.csv fit.py helpers.py list.txt |  | data out",
-		"jq '{id,data}' {list,no}.txt¦:::¦1":                  "list.txt |  | data out",
-		"echo x >>{}¦:::¦list.txt":                            " | list.txt | data out",
-		"cat {}/*.idx¦:::¦data":                               " | data/a.idx data/b c.idx | data out",
-		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:          "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
-		"cat¦:::¦not-a-file¦list.txt¦::::¦windows.txt":        "list.txt |  | data out",
+		"python¦fit.py¦{}¦new/{/.}.csv" + files:               "fit.py helpers.py | data/a.csv | ",
+		"cat¦--index={.}.idx¦list.txt" + files:                "list.txt | data/a.idx | ",
+		"python fit.py <{} >out/2020/{/.}.txt" + files:        "fit.py helpers.py | data/a.csv | out/2020",
+		"cat $PWD/list.txt {}" + files:                        "list.txt | data/a.csv | ",
+		":::¦python fit.py <list.txt >new.txt¦cat data/a.csv": "data/a.csv fit.py helpers.py list.txt |  | ",
+		"jq '{id,data}' {list,no}.txt¦:::¦1":                  "list.txt |  | data",
+		"echo x >>{}¦:::¦list.txt":                            " | list.txt | ",
+		"cat {}/*.idx¦:::¦data":                               " | data/a.idx data/b c.idx | ",
+		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:          "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | ",
+		"cat¦:::¦not-a-file¦list.txt¦::::¦windows.txt":        "list.txt |  | ",
 	} {
 		p := planOf(t, line, Options{})
 		u, err := p.Unit(0)
@@ -142,7 +152,6 @@ func TestJobFile(t *testing.T) {
 command: ["python", "fit.py", "${arg}"]
 packages: ["python=3.12", "numpy>=1,<3", "pandas"]
 inputs: ["*.py"]
-folders: ["data", "out"]
 group: "hr"
 memory: "2GiB"
 timeout: "1h0m0s"

@@ -94,7 +94,7 @@ func TestSavedJobGivesTheSameDraft(t *testing.T) {
 func TestEveryFolderOfTheCommandExistsOrIsNamed(t *testing.T) {
 	for count, wantsWarning := range map[int]bool{300: false, 1000: true} {
 		t.Chdir(t.TempDir())
-		row := "mkdir $TMPDIR/x; echo >samples/{}/out ::: "
+		row := "echo >samples/{}/out ::: "
 		for i := range count {
 			must(t, os.CopyFS(fmt.Sprint("samples/", i), fstest.MapFS{"old": {}}))
 			row += fmt.Sprint(i, " ")

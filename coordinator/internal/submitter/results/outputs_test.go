@@ -4,22 +4,24 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"idlegrid/jobs"
 )
 
 func TestOutputsKeepsTheNewestFiles(t *testing.T) {
 	w, dir := Written{Dir: t.TempDir()}, t.TempDir()
-	many := make([]string, MaxRecordedOutputs-1)
-	for i := range many {
-		many[i] = fmt.Sprint("many/", i)
+	many := map[string]jobs.Digest{}
+	for i := range MaxRecordedOutputs - 1 {
+		many[fmt.Sprint("many/", i)] = jobs.Digest{1}
 	}
-	for _, paths := range [][]string{{"first"}, {"second"}, many} {
-		if err := w.RecordOutputs(filepath.Join(dir, "out"), paths); err != nil {
+	for _, contents := range []map[string]jobs.Digest{{"first": {1}}, {"second": {1}}, many} {
+		if err := w.RecordOutputs(filepath.Join(dir, "out"), contents, "scope"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for name, want := range map[string]bool{"out/first": false, "out/second": true, "out/many/7": true, "second": false} {
-		if got := !w.Outputs(dir).Of(name).Time.IsZero(); got != want {
-			t.Errorf("%s is an output: %t", name, got)
+		if got := w.Outputs(dir).Of(name); (got.Scope == "scope" && got.Content == jobs.Digest{1}) != want {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

@@ -32,8 +32,8 @@ func newHistory(t *testing.T) *history {
 // expect selects the job's units, and saves a result for each that runs.
 func (h *history) expect(reused uint64, changes string) {
 	h.t.Helper()
-	yaml := "name: j\ncommand: env ${file}\nplatforms: [linux-64]\nreuse: true\nunits: " + perFile + "\n" + h.keys
-	spec, err := manifest.Options{TopLevelFolders: true}.Read(strings.NewReader(yaml), "job.yaml", h.dir)
+	yaml := "name: j\ncommand: env ${file} a b c d e f out listed\nplatforms: [linux-64]\nreuse: true\nunits: " + perFile + "\n" + h.keys
+	spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", h.dir)
 	must(h.t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(h.t, err)

@@ -3,8 +3,8 @@ package serve
 import (
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/results"
@@ -13,17 +13,32 @@ import (
 func TestOfferRequest(t *testing.T) {
 	withLocalSession(t, func(s *session, _ *sleepers) {
 		dir := folderWith(s.t, "main.py", "lib.py", "data/1.csv", "a.ini")
-		ask := func(setting string) event {
-			text := fmt.Sprintf(`{"dir": %q, "shared": ["lib.py"], "per_unit": ["data/1.csv"], "own": [%q], "send_folder": %s}`,
-				dir, filepath.Join(dir, "main.py"), setting)
+		ask := func(keys string) event {
+			text := fmt.Sprintf(`{"dir": %q, "shared": ["lib.py"], "per_unit": ["data/1.csv"], "own": [%q], "script": "main.py", %s}`,
+				dir, filepath.Join(dir, "main.py"), keys)
 			return s.ask(request{Request: requestOffer, Path: filepath.Join(folderWith(s.t, "work="+text), "work")}, "answer")
 		}
-		if got := ask("null"); got.Files != nil || !slices.Equal(got.Unsent, []string{"a.ini"}) || got.Whole {
-			s.t.Errorf("without the setting: %+v", got)
-		}
-		if got := ask("true"); !slices.Equal(got.Files, []string{"a.ini"}) || !slices.Equal(got.Listed, []string{".", "data"}) ||
-			runtime.GOOS == "linux" && !got.Whole {
-			s.t.Errorf("with the setting: %+v", got)
+		for keys, want := range map[string]string{
+			`"send_folder": null`:  "undecided",
+			`"replies": []`:        "undecided, asks",
+			`"replies": ["list"]`:  "undecided, asks",
+			`"replies": ["", "y"]`: "a.ini, shares, agreed",
+			`"agreed": true`:       "a.ini, shares, agreed",
+			`"send_folder": true`:  "a.ini, shares",
+			`"default": "true"`:    "a.ini, shares",
+			`"send_folder": false`: "final",
+			`"default": "false"`:   "final",
+		} {
+			e := ask(keys)
+			got := e.Files
+			for i, isSet := range []bool{e.Undecided != nil, e.Question != "", e.Shares, e.Agreed, e.Final} {
+				if isSet {
+					got = append(got, []string{"undecided", "asks", "shares", "agreed", "final"}[i])
+				}
+			}
+			if strings.Join(got, ", ") != want || !slices.Equal(e.Listed, []string{".", "data"}) || len(e.Files)+len(e.Unsent) != 1 {
+				s.t.Errorf("%s: %+v", keys, e)
+			}
 		}
 	})
 }
@@ -31,10 +46,10 @@ func TestOfferRequest(t *testing.T) {
 func TestCollectedFilesCountAsOutputs(t *testing.T) {
 	into := folderWith(t, "kept=mine")
 	withLocalSession(t, func(s *session, _ *sleepers) {
-		s.ask(request{Request: requestCollect, Path: folderWith(s.t, "out/new", "kept=theirs"), Into: into}, "answer")
+		s.ask(request{Request: requestCollect, Path: folderWith(s.t, "out/new", "kept=theirs"), Into: into, Scope: "s"}, "answer")
 	})
 	outputs := results.UserWritten().Outputs(into)
-	if outputs.Of("out/new").Time.IsZero() || !outputs.Of("kept").Time.IsZero() {
+	if outputs.Of("out/new").Scope != "s" || outputs.Of("out/new").Content.IsZero() || !outputs.Of("kept").Time.IsZero() {
 		t.Errorf("new: %v, kept: %v", outputs.Of("out/new"), outputs.Of("kept"))
 	}
 }

@@ -37,18 +37,20 @@ type event struct {
 	Failure                       *results.MetaFailure
 	Problems                      []problem
 
-	Cache            string
-	Requests         []string
-	Summary, Warning string
-	Risks            []string
-	Remedy           string
-	Backups          string
-	Companions       map[string][]string
-	Missing          []unsent.Missing
-	Withheld         []withheldFile
-	Folders, Listed  []string
-	Files, Unsent    []string
-	Whole            bool
+	Cache                 string
+	Requests              []string
+	Summary, Warning      string
+	Risks                 []string
+	Remedy                string
+	Backups               string
+	Companions            map[string][]string
+	Missing               []unsent.Missing
+	Withheld              []withheldFile
+	Folders, Listed       []string
+	Files, Unsent         []string
+	Shares, Agreed, Final bool
+	Undecided             *noticeParts
+	Question, Scope       string
 
 	Mentioned, Reported []unsent.Missing
 
