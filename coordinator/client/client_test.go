@@ -216,6 +216,10 @@ func TestUnsentFilesAreRisks(t *testing.T) {
 		}
 		messages = ""
 	}
+	if _, err := grid.Submit(ctx, filepath.Join(dir, "job.yaml")); jobs.KindOf(err) != jobs.Denied || !strings.Contains(jobs.HintOf(err), "send_folder: false") {
+		t.Fatalf("without a decision: %v", err)
+	}
+	t.Setenv("GRID_SEND_FOLDER", "false")
 	job := must(grid.Submit(ctx, filepath.Join(dir, "job.yaml")))
 	expect("not sent, which is a risk unless the units write them: rates.csv")
 	must(job.Wait(ctx))

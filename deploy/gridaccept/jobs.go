@@ -130,7 +130,7 @@ func (t *trial) writeNativeJob(name string, job nativeJob) error {
 			return fmt.Errorf("%w: micromamba on PATH", errMissing)
 		}
 	}
-	lines := []string{`command: ["` + strings.Join(job.command, `", "`) + `"]`, "inputs: [" + job.input + "]", job.packages, platform()}
+	lines := []string{`command: ["` + strings.Join(job.command, `", "`) + `"]`, "inputs: [" + job.input + "]", "send_folder: false", job.packages, platform()}
 	return errors.Join(t.write(job.input, job.content), t.writeJob(name, append(lines, job.further...)...))
 }
 

@@ -33,6 +33,7 @@ END
 name: native
 command: ./run.sh ${n}
 inputs: [run.sh]
+send_folder: false
 units: {parameters: {n: [6]}}
 END
   submit() { gridctl submit /tmp/native/job.yaml --wait -d /tmp/native/results --timeout 60s 2>/tmp/native/messages || ! cat /tmp/native/messages; }

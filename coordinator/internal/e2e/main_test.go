@@ -41,6 +41,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	os.Setenv(binVariable, dir)
+	os.Setenv("GRID_SEND_FOLDER", "false") // The tests of that decision, and those of the manual, remove it.
 	return m.Run()
 }
 

@@ -67,7 +67,7 @@ func (g *grid) followPage(name, exampleFolder string, extraPath ...string) {
 	}
 	path := strings.Join(append(extraPath, filepath.Dir(g.program("gridctl")), os.Getenv("PATH")), ":")
 	// gridctl would warn that the units lack the developer's own locale, time zone and settings for Python.
-	env := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(PYTHON|LANG|LC_)`).MatchString)
+	env := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(PYTHON|LANG|LC_|GRID_SEND_FOLDER)`).MatchString)
 	env = append(env, "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"), "PATH="+path, "LANG=C.UTF-8", "TZ=UTC")
 	for _, command := range page.commands {
 		cmd := exec.CommandContext(g.ctx, "bash", "-o", "pipefail", "-c", command.line)

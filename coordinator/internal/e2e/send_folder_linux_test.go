@@ -14,7 +14,7 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-const folderQuestion = "[y/N/list]"
+const folderQuestion = "[y/n/list]"
 
 // quietReaders are projects whose script.py uses a default if it lacks a file. The first reads
 // its file after five CPU-seconds, and in the second only one unit does. The third continues its earlier result.
@@ -52,7 +52,7 @@ func (g *grid) onTerminal(dir, script string, questions int, answers ...string) 
 	cmd := exec.CommandContext(g.ctx, "bash", "-ec", script)
 	cmd.Dir = g.path(dir)
 	cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"), "TERM=xterm", "PYTHONPATH=", "MAKEFLAGS=",
-		"PATH="+filepath.Dir(g.program("gridctl"))+":"+os.Getenv("PATH"))
+		"MAKELEVEL=", "GRID_SEND_FOLDER=", "PATH="+filepath.Dir(g.program("gridctl"))+":"+os.Getenv("PATH"))
 	var replies []terminaltest.Reply
 	for _, answer := range answers {
 		replies = append(replies, terminaltest.Reply{After: folderQuestion, Text: answer + "\n"})
@@ -102,17 +102,30 @@ func TestOneYesGivesTheAnswerOfADirectRun(t *testing.T) {
 	}
 }
 
-// TestAMakefileWaitsOnce leaves the question unanswered, and so takes its 30 s.
-func TestAMakefileWaitsOnce(t *testing.T) {
+// TestSilenceEndsTheCommand leaves the question unanswered, and so takes its 30 s.
+func TestSilenceEndsTheCommand(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	g := nativeGrid(t, 1)
-	for i := range 4 {
-		g.putAll(fmt.Sprint("project/", i), map[string]string{"run.sh": "echo ran $1", "rate": ""})
+	g.putAll("project", map[string]string{"run.sh": "echo ran", "rate": ""})
+	seen := g.onTerminal("project", "gridctl parallel sh run.sh ::: 1 || echo exit code $?; gridctl status -o json", 2, "")
+	if !strings.Contains(seen, "not sent: rate\nhint: to send them") || !strings.Contains(seen, "exit code 1") || strings.Contains(seen, `"parallel"`) {
+		t.Errorf("got:\n%s", seen)
 	}
-	g.put(g.path("project", "Makefile"), "all: $(shell seq -f t%g 20)\nt%:\n\t@cd $$(($* % 4)) && gridctl parallel sh run.sh ::: $*\n")
-	if seen := g.onTerminal("project", "make -j2", 1); strings.Count(seen, "ran ") != 20 {
-		t.Errorf("not all commands have run:\n%s", seen)
+}
+
+func TestAYesLastsForARunOfMake(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := nativeGrid(t, 1)
+	const read = `for name in $(echo $1 | rev); do cat $name; done`
+	g.putAll("project", map[string]string{"a.sh": read, "b.sh": read, "rate": "first\n", "Makefile": "all: t1 t2 t3\n" +
+		"\t@echo second >made\n\t@gridctl parallel sh b.sh ::: edam\nt%:\n\t@gridctl parallel sh a.sh ::: etar\n"})
+	if seen := g.onTerminal("project", "make -j3", 1, "y"); strings.Count(seen, "first\n") != 3 || !strings.Contains(seen, "second\n") {
+		t.Errorf("got:\n%s", seen)
+	}
+	if seen := g.onTerminal("project", "touch later; make </dev/null || echo refused", 0); !strings.Contains(seen, "refused") {
+		t.Errorf("the next run has sent a new file:\n%s", seen)
 	}
 }
 
@@ -134,9 +147,10 @@ with idlegrid.Executor(accept_risks="missing:r?te") as grid: print(*grid.map(rea
 		want      string
 	}{
 		{"yaml", submit, []string{"list", "y"}, "rate (5 bytes)"},
-		{"yaml", submit, []string{""}, "outputs of earlier runs: out\n"},
-		{"yaml", "gridctl forget-answers; rm out; " + submit + "; gridctl describe rate", []string{"y"}, "not needed, because the units have the whole folder"},
+		{"yaml", "exec </dev/null; " + submit, nil, "3 files"}, // The yes covers the output.
+		{"yaml", "date >>out; " + submit, []string{"", "y"}, "is not sent: out\n"},
 		{"yaml", strings.Replace(submit, "--wait", "--wait --send-folder=false --accept-risk 'missing:r?te'", 1), nil, "default\n"},
+		{"python", script + " </dev/null || true", nil, "GridError: the calls were not sent"},
 		{"python", script, []string{"n"}, "default\n"},
 		{"python", script, nil, "default\n"},
 		{"python", "gridctl forget-answers --all; " + script, []string{"y"}, "1 more file here (5 bytes) is not sent: rate\n"},
@@ -160,7 +174,7 @@ func (w wineLaptop) sendFolderFromCmd() {
 		w.put(w.path("lines.bat"), "@echo off\r\npause >nul\r\n"+
 			"gridctl parallel --replace python script.py ::: "+values+" >out.txt\r\nexit %errorlevel%\r\n")
 		cmd := w.windows("cmd", "/c", `T:\lines.bat`)
-		cmd.Dir, cmd.Env = w.path(c.name), slices.Concat(w.in(c.name).Env, []string{"TERM=xterm"})
+		cmd.Dir, cmd.Env = w.path(c.name), slices.Concat(w.in(c.name).Env, []string{"TERM=xterm", "GRID_SEND_FOLDER="})
 		seen := terminaltest.Run(w.t, cmd, terminaltest.Reply{Text: " n\r"}, terminaltest.Reply{After: folderQuestion, Text: "yx\x7f\r"})
 		name := cmp.Or(c.output, "out.txt")
 		if got, want := w.read(c.name+"/"+name), strings.ReplaceAll(w.read(c.name+"-direct/"+name), "\r", ""); got != want || strings.Contains(seen, "out.txt") {

@@ -121,7 +121,8 @@ class FakeServer:
             names = [file["path"] for file in json.loads(Path(fields["path"]).read_text())["files"]]
             return {"phrase": ", ".join(names), "names": names, "risks": []}
         assert request != "collect", "a test whose calls return files needs files_server"
-        return {"companions": {}, "missing": [], "folders": [], "listed": [], "warning": ""}
+        return {"companions": {}, "missing": [], "folders": [], "listed": [], "warning": "",
+                "shares": False, "agreed": False, "final": True, "scope": ""}
 
     def start(self, request, handler, **fields):
         handle = str(next(self.ids))
@@ -202,6 +203,7 @@ class ProjectTest(unittest.TestCase):
         self.project.mkdir()
         self.enterContext(contextlib.chdir(self.project))
         self.enterContext(mock.patch.object(sys, "path", [str(self.project), *sys.path]))
+        self.enterContext(mock.patch.dict(os.environ, GRID_SEND_FOLDER="false"))
         self.addCleanup(self.forget_modules)
 
     def forget_modules(self):

@@ -1,6 +1,7 @@
 """The other files of the current folder."""
 
 import contextlib
+import io
 import os
 import sys
 import unittest
@@ -9,7 +10,7 @@ from unittest import mock
 
 import idlegrid
 from fake_grid import GridTest
-from idlegrid import _files
+from idlegrid import _files, _offer
 from idlegrid._server import Server
 
 READER = "from pathlib import Path\ndef read(*parts): return path.read_text() if (path := Path(*parts)).exists() else 'default'"
@@ -48,13 +49,19 @@ class SendFolder(GridTest):
             self.assertEqual([future.result() for future in [grid.submit(abs, -n) for n in range(3)]], [0, 1, 2])
         self.assertEqual([call.args[0] for call in ask.call_args_list].count("offer"), 1)
 
-    def test_the_files_of_calls_stay_with_those(self):
+    def test_calls_get_the_files_of_the_others(self):
         paths = [self.write(f"data/{n}.csv", "").relative_to(self.project) for n in range(2)]
+        count = self.cell("def f(path): return len(list(path.parent.iterdir()))")["f"]
+        for send_folder, expected in [(True, [2, 2]), (False, [1, 1])]:
+            with self.executor(send_folder=send_folder) as grid:
+                self.assertEqual(list(grid.map(count, paths, name=f"send-{send_folder}")), expected)
+                self.assertEqual([grid.submit(count, path).result() for path in paths], expected)
+
+    def test_too_many_files_stay_with_their_calls(self):
+        paths = [self.write(f"data/{n}", "").relative_to(self.project) for n in range(1000)]
         with self.executor(send_folder=True) as grid:
-            seen = grid.map(self.cell("def f(path): return len(list(path.parent.iterdir()))")["f"], paths, name="alone")
-            self.assertEqual(list(seen), [1, 1])
-            self.assertFalse(any(job.unobserved for job in self.grid.jobs))
-            self.assertEqual(grid.submit(self.read, "data", "1.csv").result(), "")  # Another function gets them.
+            self.assertEqual(set(grid.map(self.read, paths)), {""})
+        self.assertRegex(self.stderr.getvalue(), "each call gets only its own files.*\nhint: .*name data with inputs=")
 
     def test_a_second_map_gets_the_arguments_of_the_first(self):
         paths = [self.write(f"data/{n}", "found").relative_to(self.project) for n in range(2)]
@@ -101,7 +108,7 @@ class SendFolder(GridTest):
             self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files", grid.submit, self.read, "conf", "rate")
         self.assertIn("later calls get only those files", self.stderr.getvalue())
         with self.executor(send_folder=True) as grid:
-            self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files.*\nhint: remove send_folder=True", grid.submit, abs, 1)
+            self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files.*\nhint: .*inputs= and pass send_folder=False", grid.submit, abs, 1)
 
     def test_a_hint_offers_the_folder_and_never_the_dot(self):
         with self.executor() as grid:
@@ -110,3 +117,63 @@ class SendFolder(GridTest):
 
     def test_a_bad_value(self):
         self.assertRaisesRegex(TypeError, "send_folder must be True or False", idlegrid.Executor, send_folder="no")
+
+
+class Decision(GridTest):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch.dict(os.environ, GRID_SEND_FOLDER="", GRID_CONFIG=str(self.root / "login"), XDG_CACHE_HOME=str(self.root)))
+        self.enterContext(mock.patch.object(_offer, "_agreed", set()))
+        self.enterContext(mock.patch.object(_offer, "open_keyboard", contextlib.nullcontext))
+        self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
+        self.read = self.cell(READER)["read"]
+
+    def in_notebook(self, *replies):
+        self.enterContext(mock.patch.dict(sys.modules, ipykernel=mock.Mock()))
+        self.stdout = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        return self.enterContext(mock.patch("builtins.input", side_effect=replies))
+
+    def rate(self, name="rate"):
+        with self.executor() as grid:
+            return grid.submit(self.read, "conf", name).result()
+
+    def test_an_unattended_script_is_refused_before_any_upload(self):
+        self.write("conf/rate", "1.2")
+        self.assertRaisesRegex(idlegrid.GridError, "(?s)not sent: conf/rate\nhint: .*send_folder=True.*\nhint: .*send_folder=False", self.rate)
+        self.assertEqual(self.grid.jobs, [])
+        for os.environ["GRID_SEND_FOLDER"], expected in [("true", "1.2"), ("false", "default")]:
+            self.assertEqual(self.rate(), expected)
+
+    def test_a_file_that_appears_later_needs_a_decision(self):
+        with self.executor() as grid:
+            self.assertEqual(grid.submit(self.read, "conf", "rate").result(), "default")
+            self.write("conf/rate", "1.2")
+            self.assertRaisesRegex(idlegrid.GridError, "not sent: conf/rate", grid.submit, self.read, "conf", "rate")
+            self.assertEqual(grid.submit(abs, -1).result(), 1)  # It is not the user's code.
+
+    def test_a_yes_in_a_notebook_lasts_for_the_process(self):
+        self.write("conf/rate", "1.2")
+        ask = self.in_notebook("list", "", "y")
+        self.assertEqual(self.rate(), "1.2")
+        self.write("conf/later", "2")
+        self.assertEqual((self.rate("later"), ask.call_count), ("2", 3))
+        self.assertRegex(ask.call_args.args[0], r"^Send them too.*\[y/n/list\] $")
+        self.assertIn("conf/rate (3 bytes)", self.stdout.getvalue())
+        _offer._agreed.clear()  # as in a new process
+        self.write("conf/third", "3")
+        ask.side_effect = NotImplementedError
+        self.assertRaisesRegex(idlegrid.GridError, "not sent: conf/third\n", self.rate)
+
+    def test_a_no_covers_later_files(self):
+        self.write("conf/rate", "1.2")
+        ask = self.in_notebook("n")
+        self.assertEqual(self.rate(), "default")
+        self.write("conf/later", "2")
+        self.assertEqual((self.rate("later"), ask.call_count), ("default", 1))
+
+    def test_a_named_map_survives_the_sharing_of_its_files(self):
+        paths = [self.write(f"data/{n}", "found").relative_to(self.project) for n in range(2)]
+        for options in [{"send_folder": False}, {}]:
+            with self.executor(**options) as grid:
+                self.assertEqual(list(grid.map(self.read, paths, name="march")), ["found"] * 2)
+        self.assertEqual(len(self.grid.jobs), 1)

@@ -79,6 +79,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	}
 	p.Setup = func(env *testscript.Env) error {
 		env.Setenv("WASM", dir)
+		env.Setenv("GRID_SEND_FOLDER", "false") // decision.txtar removes it.
 		env.Setenv("GRID_CONFIG", filepath.Join(env.WorkDir, "login"))
 		for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {
 			env.Setenv(name, dir)

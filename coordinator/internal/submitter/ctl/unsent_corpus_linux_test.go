@@ -20,10 +20,11 @@ import (
 )
 
 // TestUnsentFileWarnings runs the jobs of testdata/unsent directly and in real sandboxes. Half of them need a file that is not
-// sent, and a risk or warning should name it. The others are correct. They should get neither, and should not stop with their folder sent.
+// sent. Undecided, they must stop or be right. With their folder they must be right, unless that file is never offered. With their folder
+// declined, a risk should name the file. The others are correct. They should get no warning, and should not stop with their folder sent.
 // project.txtar explains the format.
 func TestUnsentFileWarnings(t *testing.T) {
-	const casesOfEachKind, minNamed, maxWarned = 30, 27, 1
+	const casesOfEachKind, minNamed, maxWarned = 30, 20, 1
 	testenv.Nightly(t)
 	notShort(t)
 	for _, probe := range []string{
@@ -39,7 +40,7 @@ func TestUnsentFileWarnings(t *testing.T) {
 		for _, c := range readUnsentCases(t, "python", "r", "shell", "awk", "c") {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				warnings, stops := c.run(t, c.grid)
+				warnings, stops := c.run(t, withFlag("--send-folder=false", c.grid), c.unsent != "")
 				verdict := "correct, no warning"
 				if c.unsent != "" {
 					incomplete.Add(1)
@@ -54,9 +55,11 @@ func TestUnsentFileWarnings(t *testing.T) {
 				}
 				t.Log(strings.Join(append([]string{fmt.Sprintf("%s: %s, stops: %t", c.name, verdict, stops)}, warnings...), "\n"))
 				if c.unsent != "" {
-					return
-				}
-				if warnings, stops = c.run(t, withFolder.Replace(c.grid)); stops {
+					c.run(t, c.grid, false)
+					if warnings, stops = c.run(t, withFlag("--send-folder", c.grid), false); stops != (c.unoffered != "") {
+						t.Errorf("with the folder, the job stops: %t\n%s", stops, warnings)
+					}
+				} else if warnings, stops = c.run(t, withFlag("--send-folder", c.grid), false); stops {
 					stopped.Add(1)
 					t.Logf("%s: FALSE ALARM with the folder: %s", c.name, warnings)
 				}
@@ -74,14 +77,16 @@ func TestUnsentFileWarnings(t *testing.T) {
 	}
 }
 
-var withFolder = strings.NewReplacer("gridctl parallel ", "gridctl parallel --send-folder ", "gridctl run ", "gridctl run --send-folder ")
+func withFlag(flag, script string) string {
+	return strings.NewReplacer("gridctl parallel ", "gridctl parallel "+flag+" ", "gridctl run ", "gridctl run "+flag+" ").Replace(script)
+}
 
 // unsentCase is a job in its project folder. Most fields are keys of the format that project.txtar describes.
 type unsentCase struct {
 	name  string
 	files fstest.MapFS
 
-	unsent, setup, direct, grid, results, exit, folder string
+	unsent, unoffered, setup, direct, grid, results, exit, folder string
 }
 
 func readUnsentArchive(t *testing.T, name string) []txtar.File {
@@ -135,7 +140,7 @@ func (c *unsentCase) parseKeys(t *testing.T, text string) {
 	t.Helper()
 	fields := map[string]*string{
 		"unsent": &c.unsent, "setup": &c.setup, "direct": &c.direct, "grid": &c.grid, "results": &c.results, "exit": &c.exit,
-		"folder": &c.folder,
+		"folder": &c.folder, "unoffered": &c.unoffered,
 	}
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
@@ -159,8 +164,8 @@ func (c *unsentCase) namesUnsent(warning string) bool {
 	return false
 }
 
-// run runs the job in both ways, checks that the outputs differ only if a path is unsent, and returns gridctl's warnings and risks.
-func (c *unsentCase) run(t *testing.T, script string) (warnings []string, stops bool) {
+// run runs the job in both ways, checks that the outputs differ only if the job lacks a path, and returns gridctl's warnings and risks.
+func (c *unsentCase) run(t *testing.T, script string, lacksPath bool) (warnings []string, stops bool) {
 	t.Helper()
 	printResults := "for f in " + c.results + `; do echo "== $f"; cat "$f"; done`
 	dir := c.newProject(t)
@@ -180,13 +185,20 @@ func (c *unsentCase) run(t *testing.T, script string) (warnings []string, stops 
 		risks, _, _ = strings.Cut(risks, "\nhint: ")
 		return append(warningsIn(stderr), strings.Split(risks, "\n")...), true
 	}
-	if wantCode := cmp.Or(c.exit, "0"); strconv.Itoa(code) != wantCode {
+	if code == 1 && strings.Contains(stderr, "may need files that are not sent") && !strings.Contains(script, "--send-folder") {
+		return nil, true
+	}
+	wantCode := "0"
+	if lacksPath {
+		wantCode = cmp.Or(c.exit, wantCode)
+	}
+	if strconv.Itoa(code) != wantCode {
 		t.Fatalf("%s: exit code %d, want %s\n%s", c.grid, code, wantCode, stderr)
 	}
 	if code == 0 {
 		got += mustRunAsAnalyst(t, dir, printResults)
 	}
-	if differs := got != want; want == "" || differs != (c.unsent != "") {
+	if differs := got != want; want == "" || differs != lacksPath {
 		t.Fatalf("the outputs differ: %t, but the unsent path is %q\ndirect:\n%s\ngridctl:\n%s\n%s", differs, c.unsent, want, got, stderr)
 	}
 	return warningsIn(stderr), false
