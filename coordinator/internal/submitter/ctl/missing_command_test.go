@@ -75,6 +75,7 @@ func TestQuietExitsSuggestSuccessCodes(t *testing.T) {
 func TestHintsNameThePackagesOfKnownSoftware(t *testing.T) {
 	needsLinuxAgents(t)
 	t.Setenv("PATH", "")
+	t.Setenv("GRID_SEND_FOLDER", "false")
 	atDesk(t, 1, 2, func(d *desk) {
 		d.grid.Work(func(gridtest.Unit) gridtest.Result {
 			return gridtest.Result{Outcome: record.Outcome{Stderr: []byte("there is no package called ‘MASS’\nsh: 1: gs: not found\n")}}
