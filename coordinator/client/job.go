@@ -91,7 +91,7 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 }
 
 func (j *Job) hooks() deliver.Hooks {
-	adviser := draft.NewAdviser(draft.FileForm, j.client.notify)
+	adviser := &draft.Adviser{Form: draft.FileForm}
 	adviser.Group = j.job.Manifest().Group.NameOrEmpty()
 	return deliver.Hooks{Notify: j.client.notify, Written: results.UserWritten(), Adviser: adviser}
 }

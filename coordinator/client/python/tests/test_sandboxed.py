@@ -77,7 +77,8 @@ class Sandboxed(ProjectTest):
         self.assertEqual(self.warnings_of(source, Path("data/a.csv"), files=files), "")
 
     def test_a_later_call_appends_to_the_file_of_an_earlier_one(self):
-        self.assertIn("b.txt", self.warnings_of("def f(_):\n    with open('b.txt', 'a') as log: log.write('x')", 1, 2))
+        shown = self.warnings_of("def f(n):\n    with open('b.txt', 'a') as log: log.write(str(n))", 1, 2)
+        self.assertEqual((self.risks, Path("b.txt").read_text()), (["kept:*.txt"], "1"), shown)
 
     def test_files_in_the_home_folder_are_lost(self):
         shown = self.warnings_of("def f(name): (Path.home() / name).write_text('x')", "a", "b")

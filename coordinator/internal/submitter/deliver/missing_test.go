@@ -44,7 +44,7 @@ func (p *project) submitNative(units uint64, work gridtest.Work) *job.Job {
 
 // download returns the names of the risks. Like a later command, the next download has only the saved review.
 func (p *project) download(j *job.Job) (risks []string) {
-	p.hooks.Adviser = draft.NewAdviser(draft.FileForm, nil)
+	p.hooks.Adviser = &draft.Adviser{Form: draft.FileForm}
 	report, err := deliver.Run(p.T.Context(), deliver.Grid{Job: j}, p.options, p.hooks)
 	if withheld, isRisk := errors.AsType[*risk.Error](err); isRisk && report.Stage == deliver.Withholding {
 		risks = risk.Names(withheld.Risks)
@@ -58,7 +58,7 @@ func (p *project) download(j *job.Job) (risks []string) {
 func TestSavedReviewWithObservationsStillOpens(t *testing.T) {
 	inProject(t, func(p *project) {
 		j := p.submitNative(1, func(gridtest.Unit) gridtest.Result { return gridtest.Result{} })
-		mentioned := append(p.hooks.Review.Mentioned, unsent.Missing{Kind: unsent.File, Name: "calib.json", MayBeOutput: "calib.json"})
+		mentioned := []unsent.Missing{{Name: "calib.json", MayBeOutput: "calib.json"}, {Name: "report.csv", MayBeOutput: "report.csv"}}
 		p.must(p.hooks.Written.SaveReview(j.Label().ID, map[string]any{
 			"Dir": p.dir, "Mentioned": mentioned, "Accepted": []string{"missing:calib.json"},
 			"Observations": map[string]string{"unit 0": `{"missing":["report.csv"]}`}, "StdinBlocks": "a.block-*.txt",

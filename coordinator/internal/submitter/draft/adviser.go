@@ -58,21 +58,15 @@ const (
 	nameEachFile = "name each file that they read as an input"
 )
 
-// Adviser reports the files and variables that a job's units lack, and how to send them. It prints each remedy once.
+// Adviser describes the files and variables that a job's units lack, and how to send them. It gives each remedy once.
 type Adviser struct {
 	*Form
 	// Group is that of a confidential job, and Offered that of unsent.Review. Both are optional.
 	Group   string
 	Offered []string
 
-	notify   func(notice.Notice)
 	advised  []unsent.Missing // the missing things whose remedy has been printed
 	untested []unsent.Missing // see Consider
-}
-
-// NewAdviser returns an adviser for a job whose draft is not at hand. notify must ignore empty notices.
-func NewAdviser(form *Form, notify func(notice.Notice)) *Adviser {
-	return &Adviser{Form: form, notify: notify}
 }
 
 // RisksOf returns a risk for each missing thing that is not accepted, with one hint for all. phrase starts their texts.

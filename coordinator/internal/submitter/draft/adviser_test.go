@@ -15,7 +15,7 @@ import (
 )
 
 func TestAMissingFileGetsOneRemedy(t *testing.T) {
-	a, advice := NewAdviser(FileForm, nil), Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
+	a, advice := &Adviser{Form: FileForm}, Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
 	if got := a.FailureHint(advice); !strings.Contains(got, `add it to inputs, or add "d" to folders`) {
 		t.Errorf("for a job.yaml: %q", got)
 	}
@@ -38,7 +38,7 @@ func TestAMissingFolderGetsARemedyThatTheJobCanUse(t *testing.T) {
 		"no folder: add it to folders":           FileForm,
 		"no folder: make your program create it": LineForm,
 	} {
-		if got := NewAdviser(form, nil).FailureHint(advice); got != want {
+		if got := (&Adviser{Form: form}).FailureHint(advice); got != want {
 			t.Errorf("got %q, expected %q", got, want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestRemedyPrefersTheGlobThatCoversReportedFiles(t *testing.T) {
 	for _, name := range []string{"data/a.wt", "rate.txt", "data/b.wt", "data/*.wt"} {
 		missing = append(missing, unsent.Missing{Kind: unsent.File, Name: name})
 	}
-	if got := NewAdviser(FileForm, nil).RemedyFor(missing); got != `add "rate.txt", "data/*.wt" to inputs` {
+	if got := (&Adviser{Form: FileForm}).RemedyFor(missing); got != `add "rate.txt", "data/*.wt" to inputs` {
 		t.Errorf("got %s", got)
 	}
 }
@@ -60,7 +60,7 @@ func TestRemedyNamesAllFilesButNeverTheWholeFolder(t *testing.T) {
 	for i := range maxRemedies + 3 {
 		missing = append(missing, unsent.Missing{Kind: unsent.File, Name: fmt.Sprint(i)})
 	}
-	got := NewAdviser(FileForm, nil).RemedyFor(missing)
+	got := (&Adviser{Form: FileForm}).RemedyFor(missing)
 	if !strings.HasPrefix(got, nameEachFile+`, and add "0", "1", `) || !strings.HasSuffix(got, `"99" to inputs, and likewise up to 3 more`) {
 		t.Errorf("got %s", got)
 	}

@@ -77,7 +77,7 @@ func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	if err := o.Accepted.Check(); err != nil {
 		return nil, err
 	}
-	d := &Draft{Support: map[string]executor.Support{}, line: source.Line, accepted: o.Accepted, Adviser: NewAdviser(FileForm, o.Notify)}
+	d := &Draft{Support: map[string]executor.Support{}, line: source.Line, accepted: o.Accepted, Adviser: &Adviser{Form: FileForm}}
 	notify := o.Notify
 	o.Notify = d.holdRisks(notify)
 	if err := d.prepare(ctx, source, &o); err != nil {

@@ -58,7 +58,7 @@ func newDelivery(con *console.Console, r Request, m *manifest.Manifest) *deliver
 	if r.Draft != nil {
 		r.Adviser = r.Draft.Adviser
 	} else if r.Adviser == nil {
-		r.Adviser = draft.NewAdviser(draft.FileForm, con.Notify)
+		r.Adviser = &draft.Adviser{Form: draft.FileForm}
 	}
 	r.Adviser.Group = m.Group.NameOrEmpty()
 	return &delivery{con: con, Request: r, manifest: m}

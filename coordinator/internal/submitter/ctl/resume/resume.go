@@ -143,7 +143,7 @@ func runResume(ctx context.Context, con *console.Console, login *logins.Login, s
 	wanted.AcceptRisks = slices.Concat(wanted.AcceptRisks, o.acceptRisks)
 	r := delivery.Request{Options: wanted, Claim: claim}
 	if claim.Parallel != nil {
-		r.Options.Replay, r.Adviser = &delivery.Replay{Parallel: *claim.Parallel}, draft.NewAdviser(draft.LineForm, con.Notify)
+		r.Options.Replay, r.Adviser = &delivery.Replay{Parallel: *claim.Parallel}, &draft.Adviser{Form: draft.LineForm}
 	}
 	err = cmdline.Within(ctx, o.timeout, func(ctx context.Context) error {
 		return login.WithGrid(ctx, func(g *gridclient.Client) error {
