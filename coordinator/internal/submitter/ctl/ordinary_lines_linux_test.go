@@ -37,7 +37,7 @@ func TestOrdinaryLinesDoNotStop(t *testing.T) {
 				want := mustRunAsAnalyst(t, project.newProject(t), desktop+"for f in data/*.csv; do "+direct+"done")
 				dir, quoted := project.newProject(t), "'"+strings.ReplaceAll(strings.TrimSpace(line), "'", `'\''`)+"'"
 				for range 2 {
-					got, stderr, code := runAsAnalyst(t, dir, desktop+"gridctl parallel --local --replace "+quoted+" ::: data/*.csv")
+					got, stderr, code := runAsAnalyst(t, dir, desktop+"GRID_SEND_FOLDER=false gridctl parallel --local --replace "+quoted+" ::: data/*.csv")
 					if strings.Contains(stderr, "the results may be wrong") {
 						stopped.Add(1)
 						t.Logf("FALSE ALARM: %s%s", line, stderr)

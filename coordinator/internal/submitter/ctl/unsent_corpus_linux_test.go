@@ -21,10 +21,10 @@ import (
 
 // TestUnsentFileWarnings runs the jobs of testdata/unsent directly and in real sandboxes. Half of them need a file that is not
 // sent. Undecided, they must stop or be right. With their folder they must be right, unless that file is never offered. With their folder
-// declined, a risk should name the file. The others are correct. They should get no warning, and should not stop with their folder sent.
+// declined, a risk should name the file if the script does. The others are correct. They should get no warning, and should not stop with their folder sent.
 // project.txtar explains the format.
 func TestUnsentFileWarnings(t *testing.T) {
-	const casesOfEachKind, minNamed, maxWarned = 30, 20, 1
+	const casesOfEachKind, minNamed, maxWarned = 30, 6, 1
 	testenv.Nightly(t)
 	notShort(t)
 	for _, probe := range []string{

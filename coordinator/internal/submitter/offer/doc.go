@@ -33,7 +33,8 @@
 //     of other files up to 64 KiB;
 //   - folders that have a key.pem, as a login does;
 //   - folders that are named cache, end in _cache or -cache, or have a CACHEDIR.TAG;
-//   - *.log, log.txt and nohup.out, because a program such as tee may be writing the command's output there;
+//   - *.log, log.txt and nohup.out at the top of the folder, and empty ones elsewhere, because a program such as tee may be writing the
+//     command's output there. The logs in a subfolder may be the job's data;
 //   - links that lead outside or have an absolute target, and links to folders behind another link. Other links count as their targets;
 //   - files that cannot be read, or whose names do not work on all PCs.
 //

@@ -71,6 +71,7 @@ func isInCache(dir string) bool {
 
 func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 	base := strings.ToLower(path.Base(name))
+	isLog := path.Ext(base) == ".log" || base == "log.txt" || base == "nohup.out"
 	switch why := p.reasonByName(name); {
 	case p.isOwn(info):
 		return unlisted
@@ -78,7 +79,7 @@ func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 		return why
 	case !info.Mode().IsRegular():
 		return unlisted
-	case path.Ext(base) == ".log", base == "log.txt", base == "nohup.out":
+	case isLog && (!strings.Contains(name, "/") || info.Size() == 0):
 		return log
 	case p.Exclude != nil:
 		return reason(p.Exclude(name))

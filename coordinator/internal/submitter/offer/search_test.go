@@ -76,7 +76,7 @@ func TestExclusions(t *testing.T) {
 		"a link to private":     {map[string]string{"private/a.csv": "", "a.csv": "->private/a.csv", "data": "->private"}, named},
 		"a link that leaves":    {map[string]string{"../a": "", "a": "->../a", "up": "->.."}, named},
 		"caches":                {map[string]string{"cache/a": "", "fit_cache/b": "", "target/CACHEDIR.TAG": "", "target/c": ""}, named},
-		"logs":                  {map[string]string{"run.LOG": "", "lib/a.log": "", "nohup.out": ""}, named},
+		"logs":                  {map[string]string{"run.LOG": "old", "lib/a.log": "", "nohup.out": ""}, named},
 		"excluded by the job":   {map[string]string{"skip.me": ""}, named},
 		"environments":          {map[string]string{"env/conda-meta/a": "", "lib/v/pyvenv.cfg": "", ".venv/pyvenv.cfg": "", "node_modules/a": ""}, silent},
 		"the caches of tools":   {map[string]string{"lib/__pycache__/a.pyc": "", ".DS_Store": "", ".ipynb_checkpoints/a": ""}, silent},
@@ -105,10 +105,10 @@ func TestEveryOtherFileAndFolderIsOffered(t *testing.T) {
 	dir := put(t, t.TempDir(), map[string]string{
 		".gitignore": "*.csv", "rates.csv": "", "a/b/c/d/": "", "data/own.txt": "", "data/more.txt": "", "raw/x": "", "now": "->raw",
 		"raw/loop": "->.", "private/named.txt": "", "private/other.txt": "", "cache/named": "", "cache/other": "",
-		"renv/activate.R": "", "renv/library/a": "",
+		"renv/activate.R": "", "renv/library/a": "", "logs/1.log": "404",
 	})
 	got, _, err := sendAll(t, Job{Dir: dir, Sent: []string{"data/own.txt", "private/named.txt", "cache/named", "renv/activate.R"}})
-	if want := []string{"data/more.txt", "now/x", "rates.csv", "raw/loop/x", "raw/x"}; err != nil || !slices.Equal(got.Files, want) {
+	if want := []string{"data/more.txt", "logs/1.log", "now/x", "rates.csv", "raw/loop/x", "raw/x"}; err != nil || !slices.Equal(got.Files, want) {
 		t.Errorf("sent %q, %v", got.Files, err)
 	}
 	if !slices.Contains(got.Folders, "a/b/c/d") {
