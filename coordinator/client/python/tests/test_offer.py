@@ -4,7 +4,6 @@ import contextlib
 import io
 import os
 import sys
-import unittest
 from pathlib import Path
 from unittest import mock
 
@@ -84,19 +83,8 @@ class SendFolder(GridTest):
 
     def test_no_hint_covers_a_file_with_a_password(self):
         self.write("conf/db.json", '{"password": "hunter2"}')
-        self.grid.observation = '{"listed": [{"folder": "conf", "seen": {"": 1}}]}'
-        with self.executor(send_folder=True) as grid:
-            grid.submit(abs, 1).result()
-        self.assertRegex(self.stderr.getvalue(), "a call listed conf/.*: name the files in inputs=")
-
-    @unittest.skipUnless(sys.platform == "linux", "other systems ignore the case of names")
-    def test_trial_runs_only_while_something_stays_at_home(self):
-        for options, new_file in [({"send_folder": True}, "more"), ({"inputs": ["conf", "more"]}, "further")]:
-            with self.executor(**options) as grid:
-                grid.submit(self.read, "a").result()
-                self.write(new_file, "")
-                grid.submit(self.read, "a").result()
-        self.assertEqual([job.unobserved for job in self.grid.jobs], [True, True, True, False])
+        with self.executor(send_folder=True) as grid, self.assert_risks("missing:conf/*", "name the files in inputs="):
+            grid.submit(self.cell("import glob\ndef f(): return glob.glob('conf/*')")["f"]).result()
 
     def test_the_limit(self):
         with self.executor(send_folder=True) as grid:

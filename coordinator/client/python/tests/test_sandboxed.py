@@ -49,9 +49,9 @@ class Sandboxed(ProjectTest):
         return stderr.getvalue().partition("idlegrid: earlier in this run")[0]
 
     def test_files_that_stay_at_home_with_the_folder_are_risks(self):
-        for expression, name in ("os.path.exists('.env')", ".env"), ("len(list(Path().glob('logs/*.log')))", "logs/*.log"):
+        for expression, name in ("os.path.exists('.env')", ".env"), ("len(list(Path().glob('run*.log')))", "run*.log"):
             source = f"def f(_): return {expression}"
-            shown = self.warnings_of(source, 1, files=[".env", "logs/a.log"], send_folder=True)
+            shown = self.warnings_of(source, 1, files=[".env", "run1.log"], send_folder=True)
             self.assertEqual(self.risks, [f"missing:{name}"], shown)
             self.assertIn(f'use inputs=["{name}"]', shown)
             self.assertEqual(self.warnings_of(source, 1, send_folder=True, inputs=[name]), "")
