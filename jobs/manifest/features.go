@@ -35,6 +35,14 @@ func (m *Manifest) HasRestartFiles() bool { return slices.Contains(m.Features, f
 // SharesUnitFiles reports whether every unit also gets the inputs with RolePerUnit. They keep that role, because the seeds depend on it.
 func (m *Manifest) SharesUnitFiles() bool { return slices.Contains(m.Features, featureSharedUnitFiles) }
 
+// RoleOf returns the role that an input has for the job's units.
+func (m *Manifest) RoleOf(in Input) Role {
+	if in.Role == RolePerUnit && m.SharesUnitFiles() {
+		return RoleShared
+	}
+	return in.Role
+}
+
 // knownFeatures reports for each feature of this build whether the job uses it.
 func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 	return map[string]bool{

@@ -73,19 +73,11 @@ func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Con
 	}
 	c.Inputs = c.index.Inputs
 	for in := range c.AllInputs() {
-		if c.roleOf(in) != manifest.RolePerUnit {
+		if c.Manifest.RoleOf(in) != manifest.RolePerUnit {
 			c.common = append(c.common, in)
 		}
 	}
 	return c, nil
-}
-
-// roleOf returns the role that an input has for the units.
-func (c *Contents) roleOf(in manifest.Input) manifest.Role {
-	if in.Role == manifest.RolePerUnit && c.Manifest.SharesUnitFiles() {
-		return manifest.RoleShared
-	}
-	return in.Role
 }
 
 // AllInputs yields the inputs in every role, sorted by path.
@@ -161,7 +153,7 @@ func (c *Contents) withRole(role manifest.Role, prefix string) (found []manifest
 		inputs = c.common
 	}
 	for _, in := range inputs {
-		if c.roleOf(in) == role && strings.HasPrefix(in.Path, prefix) {
+		if c.Manifest.RoleOf(in) == role && strings.HasPrefix(in.Path, prefix) {
 			found = append(found, in)
 		}
 	}
@@ -211,7 +203,7 @@ func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable 
 	}
 	position := 0
 	for in := range p.AllInputs() {
-		if p.roleOf(in) != manifest.RolePerUnit {
+		if p.Manifest.RoleOf(in) != manifest.RolePerUnit {
 			shared[in.Blob] = true
 		}
 		switch {

@@ -165,7 +165,7 @@ func (p *Plan) positions(values manifest.Values, templates ...string) (positions
 // perUnitFiles returns the inputs at some positions that are not shared, sorted and each once.
 func (p *Plan) perUnitFiles(positions []int) (files []manifest.Input) {
 	for _, i := range slices.Compact(slices.Sorted(slices.Values(positions))) {
-		if in := p.input(i); p.roleOf(in) != manifest.RoleShared {
+		if in := p.input(i); p.Manifest.RoleOf(in) != manifest.RoleShared {
 			files = append(files, in)
 		}
 	}

@@ -22,8 +22,10 @@ from ._server import Event, Server
 # The number of recent answers that are remembered.
 MAX_ANSWERS = 100
 
-# The folders and destinations that a yes has covered in this process. It then also covers their later files.
-_agreed: set[tuple[str, Destination]] = set()
+# The scope of the yes that has covered a folder in this process. That yes then also covers later files, unless the folder has had calls for
+# several destinations. A new file may then be a result that only one of them may see.
+_agreed: dict[str, str] = {}
+_destinations: dict[str, set[Destination]] = {}
 _asking = threading.Lock()  # One question at a time reads the keyboard.
 
 Stamps = list[tuple[int, int] | None]
@@ -88,7 +90,7 @@ class Offer:
         except GridError as error:
             # The calls may have filled the folder. Its earlier files can still go, unless one has changed since gridctl checked it.
             latest = self._latest.get(folder)
-            if latest is None or not self._setting or error.kind != "invalid" or not latest.is_current():
+            if latest is None or error.kind != "invalid" or not latest.is_current():
                 raise
             self._notify(evidence("unknown", f"later calls get only those files of the folder that went with earlier ones: {error}"))
             return latest
@@ -102,10 +104,12 @@ class Offer:
         return _Answer(event, stamps, all(stamp is not None and is_settled(*stamp) for stamp in stamps), per_call)
 
     def _ask(self, folder: str, description: dict[str, object]) -> Event:
-        place = folder, self._destination
+        destinations = _destinations.setdefault(folder, set())
+        destinations.add(self._destination)
         description |= {
             "dir": folder, "own": [_main_script(), *_output_files()], "group": self._destination.group, "local": self._destination.local,
-            "send_folder": self._setting, "default": os.environ.get("GRID_SEND_FOLDER", ""), "agreed": place in _agreed,
+            "send_folder": self._setting, "default": os.environ.get("GRID_SEND_FOLDER", ""),
+            "agreed": _agreed.get(folder, "") if len(destinations) == 1 else "",
         }
         event = self._server.ask_about("offer", description)
         if "undecided" in event:
@@ -115,7 +119,7 @@ class Offer:
             refusal = notice_of(event["undecided"])
             raise GridError(str(refusal._replace(level="info", text=f"the calls were not sent, because {refusal.text}")), "denied")
         if event["agreed"]:
-            _agreed.add(place)
+            _agreed[folder] = event["scope"]
         return event
 
     def _ask_on_terminal(self, description: dict[str, object]) -> Event:
@@ -166,9 +170,9 @@ def _is_notebook() -> bool:
 
 
 def _script_name() -> str:
-    """Return the name under which an answer is remembered. Jupyter names each notebook in a variable."""
-    notebook = os.environ.get("JPY_SESSION_NAME") if "ipykernel" in sys.modules else None
-    return notebook or _main_script()
+    """Return the name under which an answer is remembered. Jupyter and VS Code name each notebook in a variable."""
+    in_jupyter = os.environ.get("JPY_SESSION_NAME") if "ipykernel" in sys.modules else None
+    return str(getattr(sys.modules.get("__main__"), "__vsc_ipynb_file__", None) or in_jupyter or _main_script())
 
 
 def _main_script() -> str:

@@ -111,7 +111,7 @@ class Decision(GridTest):
     def setUp(self):
         super().setUp()
         self.enterContext(mock.patch.dict(os.environ, GRID_SEND_FOLDER="", GRID_CONFIG=str(self.root / "login"), XDG_CACHE_HOME=str(self.root)))
-        self.enterContext(mock.patch.object(_offer, "_agreed", set()))
+        self.enterContext(mock.patch.object(_offer, "_agreed", {}))
         self.enterContext(mock.patch.object(_offer, "open_keyboard", contextlib.nullcontext))
         self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
         self.read = self.cell(READER)["read"]
@@ -151,6 +151,14 @@ class Decision(GridTest):
         self.write("conf/third", "3")
         ask.side_effect = NotImplementedError
         self.assertRaisesRegex(idlegrid.GridError, "not sent: conf/third\n", self.rate)
+
+    def test_confidential_calls_end_the_yes_of_the_process(self):
+        self.write("conf/rate", "1.2")
+        self.in_notebook("y", NotImplementedError)
+        self.assertEqual(self.rate(), "1.2")
+        with self.executor(group="hr", send_folder=False) as grid:
+            self.write("salaries.csv", str(grid.submit(abs, -1).result()))
+        self.assertRaisesRegex(idlegrid.GridError, "not sent: salaries.csv\n", self.rate)
 
     def test_a_no_covers_later_files(self):
         self.write("conf/rate", "1.2")

@@ -121,7 +121,7 @@ func (r *reviewer) reportedMissing(inputs func() map[string]manifest.Role) (miss
 	for key, m := range r.reported {
 		if role, isSent := inputs()[m.Name]; !isSent {
 			missing = append(missing, m)
-		} else if role == manifest.RolePerUnit && key.isSystem {
+		} else if role == manifest.RolePerUnit && !r.review.SharesUnitFiles && key.isSystem {
 			missing = append(missing, unsent.Missing{Kind: m.Kind, Name: unsent.GroupOf(m.Name), Reason: m.Reason})
 		}
 	}

@@ -36,7 +36,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 			j.Ignored = append(j.Ignored, output)
 		}
 	}
-	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s)}
+	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s), SharesUnitFiles: m.SharesUnitFiles()}
 	review.Marks, review.Folders = marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -66,6 +67,9 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 // codeRunners are programs and Python modules that run the user's code, although package calls finds no script in their arguments.
 var codeRunners = strings.Fields("make gmake snakemake pytest unittest java php gnuplot quarto cmd powershell pwsh")
 
+// computesPath matches a command that may read a file whose name no search can find.
+var computesPath = regexp.MustCompile(`\$\([^)]*\)"?/|\bgetline\b`)
+
 // ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else the first of
 // codeRunners, or else a checksum of the code in its command. A script that starts to call another keeps its answer.
 func ownCodeOf(job *manifest.Spec) string {
@@ -80,7 +84,8 @@ func ownCodeOf(job *manifest.Spec) string {
 			runner = cmp.Or(runner, name)
 		}
 	}
-	if runner == "" && (len(list.Functions) > 0 || list.Doubt != "" || slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" })) {
+	hasCode := slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" }) || slices.ContainsFunc(job.Job.Args, computesPath.MatchString)
+	if runner == "" && (hasCode || len(list.Functions) > 0 || list.Doubt != "") {
 		return jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()
 	}
 	return runner

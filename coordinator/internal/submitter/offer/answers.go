@@ -53,6 +53,8 @@ type folderRecord struct {
 	// The key "declined" of earlier releases is not read, because they also set it after silence.
 	Declined  []string   `json:"declined_scripts,omitempty"`
 	Approvals []approval `json:"approvals,omitempty"`
+	// Restricted has the last run of make with a confidential or local job, by that job's audience.
+	Restricted map[string]makeRun `json:"restricted,omitempty"`
 }
 
 // scope identifies the jobs that share an approval.

@@ -34,8 +34,8 @@ type Options struct {
 	Answers Answers
 	// Default is the value of DefaultVariable.
 	Default string
-	// HasAgreed is set if an earlier choice of the calling process, for the same folder, grid and group, had Choice.IsAgreed.
-	HasAgreed bool
+	// Agreed is the Choice.Scope of an earlier choice with IsAgreed, which the calling process has got for this folder. It is optional.
+	Agreed string
 	// Terminal is nil if there is no user to ask.
 	Terminal Terminal
 	Notify   func(notice.Notice)
@@ -84,6 +84,7 @@ func Choose(ctx context.Context, j Job, o Options) (Choice, error) {
 	}
 	defer p.close()
 	c := &chooser{project: p, Options: o, all: p.searchAll()}
+	c.recordRestriction(ctx)
 	var chosen survey
 	switch {
 	case o.Send != nil && *o.Send:

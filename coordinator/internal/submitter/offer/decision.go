@@ -24,7 +24,8 @@ var ErrUndecided = errors.New("your script may need files that are not sent")
 // gap is the part of a folder that the stored answers leave undecided. It is the zero value if there is none.
 type gap struct {
 	files    []file
-	obstacle error // is set if there is no offer; see survey.refusal
+	obstacle error    // is set if there is no offer; see survey.refusal
+	approved []string // by an earlier yes
 }
 
 func (g gap) exists() bool { return len(g.files) > 0 || g.obstacle != nil }
@@ -73,20 +74,13 @@ func (c *chooser) follow(ctx context.Context, r folderRecord, hasGap bool) (surv
 	return survey{}, nil
 }
 
-// yesLasts reports whether a yes has covered this folder earlier in the same run of make, or the same process of a client.
-func (c *chooser) yesLasts(r folderRecord) bool {
-	return c.HasAgreed || slices.ContainsFunc(r.Approvals, func(a approval) bool {
-		return a.Grid == c.Answers.grid && a.Group == c.Group && a.Make != makeRun{} && a.Make == currentMakeRun()
-	})
-}
-
 func (c *chooser) gapIn(r folderRecord) gap {
 	if slices.Contains(r.Declined, c.Script) || c.all.refusal == nil && c.yesLasts(r) {
 		return gap{}
 	}
 	c.excludeByContent(&c.all)
 	approved, isApproved := r.approvalFor(c.scope())
-	g := gap{files: c.filesOutside(approved.Paths), obstacle: c.all.refusal}
+	g := gap{files: c.filesOutside(approved.Paths), obstacle: c.all.refusal, approved: approved.Paths}
 	large := slices.IndexFunc(c.all.excluded, func(e exclusion) bool { return e.reason == tooLarge })
 	if isApproved {
 		g.files = c.filesOutside(c.withUnchangedOutputs(approved.Paths))
@@ -139,22 +133,6 @@ func (c *chooser) approvalOfAll(r folderRecord) approval {
 	earlier, _ := r.approvalFor(c.scope())
 	paths := slices.Concat(slices.DeleteFunc(earlier.Paths, func(name string) bool { return !c.exists(name) }), pathsOf(c.all.files), c.all.folders)
 	return approval{c.scope(), slices.Compact(slices.Sorted(slices.Values(paths))), currentMakeRun()}
-}
-
-// renewApproval stores that a yes lasts for this run of make, and the new files that it has covered so far. A run on this computer adds
-// no files, because a later submission would send them unseen.
-func (c *chooser) renewApproval(ctx context.Context, approved approval) {
-	c.excludeByContent(&c.all)
-	run := currentMakeRun()
-	hasNewFiles := len(c.filesOutside(approved.Paths)) > 0
-	if isLasting := c.HasAgreed || run != (makeRun{}); !isLasting || !hasNewFiles && approved.Make == run || hasNewFiles && c.IsLocal {
-		return
-	}
-	// The only error is that of ctx, which also ends the caller.
-	_, _ = c.update(ctx, folderRecord{Folder: c.resolved}, func(r *folderRecord) (bool, error) {
-		r.approve(c.approvalOfAll(*r))
-		return true, nil
-	})
 }
 
 // update changes the stored record under the login's lock, so that the concurrent commands of make -j ask one after the other and see each

@@ -8,7 +8,8 @@
 //
 // A no counts for the folder and script, whichever files appear later. A yes counts for the folder, script, grid and group. It covers the
 // files that were offered, and the unchanged outputs of such jobs. Once a yes has covered the whole offer, it also covers later files and
-// other scripts until that run of make or that Python process ends.
+// other scripts until that run of make or that Python process ends. Those files then count as offered. A job for another group, or on this
+// computer, ends that period, because a new file may be its result.
 //
 // If there is no offer, the user may only agree to run without the other files, which is stored as a no.
 //

@@ -42,8 +42,12 @@ func (c *chooser) ask(ctx context.Context, g gap) (isYes bool, _ error) {
 	text, question, list := c.overview(g.files), c.sendQuestion(), c.fullList(g.files)
 	if g.obstacle != nil {
 		text = fmt.Sprintf("The other files %s cannot be sent, because the folder %s.\n", c.place(), printable(g.obstacle.Error()))
-		question = "Run with only the job's listed files? To add others, answer n and name them with " + c.Wording.Inputs + "."
-		list = section("The job's listed files", slices.Sorted(slices.Values(c.Sent)))
+		files := "the job's listed files"
+		if len(g.approved) > 0 {
+			files += ", and those of your earlier yes"
+		}
+		question = "Run with only " + files + "? To add others, answer n and name them with " + c.Wording.Inputs + "."
+		list = section("The job's listed files", slices.Sorted(slices.Values(c.Sent))) + section("Your earlier yes", g.approved)
 	}
 	for c.hasAsked = true; ; {
 		answer, err := c.Terminal.Ask(ctx, text+question+" [y/n/list] ")

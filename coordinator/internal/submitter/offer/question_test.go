@@ -212,14 +212,35 @@ func TestAYesLastsForAProcess(t *testing.T) {
 	for _, isLocal := range []bool{false, true} {
 		d := newDesk(t)
 		d.job.IsLocal = isLocal
-		d.options.HasAgreed = d.expect(says("y"), 1, "a.ini", "lib/b.py").IsAgreed
+		d.options.Agreed = d.expect(says("y"), 1, "a.ini", "lib/b.py").Scope
 		put(t, ".", map[string]string{"c": ""})
 		d.expect(nil, 0, "a.ini", "c", "lib/b.py")
-		if d.options.HasAgreed, d.job.IsLocal = false, false; isLocal { // No PC has seen the file.
+		if d.options.Agreed, d.job.IsLocal = "", false; isLocal { // No PC has seen the file.
 			d.expectRefusal(nil, 0, "not sent: c\n")
 		} else {
 			d.expect(nil, 0, "a.ini", "c", "lib/b.py")
 		}
+	}
+}
+
+func TestAYesOfAProcessDoesNotCrossGrids(t *testing.T) {
+	d := newDesk(t)
+	d.options.Agreed = d.expect(says("y"), 1, "a.ini", "lib/b.py").Scope
+	d.options.Answers.grid = "other"
+	d.expectRefusal(nil, 0, "a.ini")
+}
+
+func TestARestrictedJobEndsTheYesOfARunOfMake(t *testing.T) {
+	for _, restricted := range []Job{{Dir: ".", Group: "hr"}, {Dir: ".", IsLocal: true}} {
+		d := newDesk(t)
+		d.inMake(1)
+		d.expect(says("y"), 1, "a.ini", "lib/b.py")
+		if _, err := Choose(t.Context(), restricted, d.options); err != nil {
+			t.Fatal(err)
+		}
+		d.expect(nil, 0, "a.ini", "lib/b.py")
+		put(t, ".", map[string]string{"salaries.csv": ""})
+		d.expectRefusal(nil, 0, "not sent: salaries.csv\n")
 	}
 }
 
@@ -315,7 +336,7 @@ func TestAFolderWithoutAnOfferNeedsADecision(t *testing.T) {
 
 func TestAFolderThatOutgrowsItsYesNeedsADecision(t *testing.T) {
 	d := newDesk(t)
-	d.options.HasAgreed = d.expect(says("y"), 1, "a.ini", "lib/b.py").IsAgreed
+	d.options.Agreed = d.expect(says("y"), 1, "a.ini", "lib/b.py").Scope
 	putSized(t, ".", "out/%d", 1100, 0)
 	d.expectRefusal(nil, 0, "out/")
 	d.expect(says("y"), 1, "a.ini", "lib/b.py")

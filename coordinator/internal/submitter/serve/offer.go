@@ -24,7 +24,7 @@ type folderRequest struct {
 	Local      bool     `json:"local"`
 	SendFolder *bool    `json:"send_folder"`
 	Default    string   `json:"default"`
-	Agreed     bool     `json:"agreed"`
+	Agreed     string   `json:"agreed"`
 	Replies    []string `json:"replies"` // nil unless the client asks the user itself
 }
 
@@ -57,7 +57,7 @@ func chooseOtherFiles(ctx context.Context, path string, o offer.Options) (offerE
 	if err := cmp.Or(readDescription(path, &r), r.checkDir(path)); err != nil {
 		return offerEvent{}, err
 	}
-	o.Send, o.Default, o.HasAgreed = r.SendFolder, r.Default, r.Agreed
+	o.Send, o.Default, o.Agreed = r.SendFolder, r.Default, r.Agreed
 	o.Wording = offer.Wording{Send: "pass send_folder=True", Decline: "pass send_folder=False", Inputs: "inputs=", Unit: "call"}
 	client := &relay{replies: r.Replies}
 	if r.Replies != nil {

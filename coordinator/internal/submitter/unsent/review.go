@@ -20,6 +20,8 @@ type Review struct {
 	CombineScript string
 	// SentFolders has the folders that units get, with or without files.
 	SentFolders map[string]bool
+	// SharesUnitFiles is that of the job's manifest.
+	SharesUnitFiles bool
 	// Accepted has the names of the risks that the user has accepted for the job.
 	Accepted []string
 	// Marks and Folders are those of results.CollectOptions.
