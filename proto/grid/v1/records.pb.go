@@ -33,7 +33,7 @@ type InputRole int32
 const (
 	// A file that every unit sees.
 	InputRole_INPUT_ROLE_SHARED InputRole = 0
-	// A file that the UnitTable assigns to some units.
+	// A file that the UnitTable assigns to some units. With the feature "shared-unit-files", every unit gets it.
 	InputRole_INPUT_ROLE_PER_UNIT InputRole = 1
 	// A UnitTable.
 	InputRole_INPUT_ROLE_TABLE InputRole = 2

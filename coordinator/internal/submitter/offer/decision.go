@@ -128,10 +128,14 @@ func (c *chooser) askAndRecord(ctx context.Context, earlier folderRecord) (folde
 	})
 }
 
-// approvalOfAll returns an approval of the whole offer. It keeps the earlier paths that still exist, which this job may name as inputs.
+// approvalOfAll returns an approval of the whole offer. It keeps the earlier paths that still exist, which this job may name as inputs. It
+// also has the files of a submitted job's units, so that running only some of those again needs no decision.
 func (c *chooser) approvalOfAll(r folderRecord) approval {
 	earlier, _ := r.approvalFor(c.scope())
 	paths := slices.Concat(slices.DeleteFunc(earlier.Paths, func(name string) bool { return !c.exists(name) }), pathsOf(c.all.files), c.all.folders)
+	if !c.IsLocal && len(c.UnitFiles) <= maxFiles {
+		paths = append(paths, c.UnitFiles...)
+	}
 	return approval{c.scope(), slices.Compact(slices.Sorted(slices.Values(paths))), currentMakeRun()}
 }
 

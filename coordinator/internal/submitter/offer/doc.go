@@ -2,14 +2,15 @@
 //
 // # Decisions
 //
-// A job that runs the user's own code needs a decision if its folder has other files. Otherwise Choose returns ErrUndecided. These
+// A job that runs the user's own code needs a decision if its folder has other files. Without one, Choose returns ErrUndecided. These
 // decide, in this order: Options.Send, the stored answers, DefaultVariable, and a question. There is no question if the user has already
 // typed the shell's next command; see keyboard.Keyboard.IsFree.
 //
 // A no counts for the folder and script, whichever files appear later. A yes counts for the folder, script, grid and group. It covers the
-// files that were offered, and the unchanged outputs of such jobs. Once a yes has covered the whole offer, it also covers later files and
-// other scripts until that run of make or that Python process ends. Those files then count as offered. A job for another group, or on this
-// computer, ends that period, because a new file may be its result.
+// files that were offered, those of the submitted units, and the unchanged outputs of such jobs.
+//
+// Once a yes has covered the whole offer, it also covers later files and other scripts until that run of make or that Python process ends.
+// Those files then count as offered. A job for another group, or on this computer, ends that period, because a new file may be its result.
 //
 // If there is no offer, the user may only agree to run without the other files, which is stored as a no.
 //

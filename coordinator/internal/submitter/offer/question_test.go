@@ -155,6 +155,19 @@ func TestAYesCoversOnlyItsFilesScriptGridAndGroup(t *testing.T) {
 	}
 }
 
+func TestAYesCoversTheFilesOfItsUnits(t *testing.T) {
+	for _, isLocal := range []bool{false, true} {
+		d := newDesk(t)
+		d.job.Sent, d.job.UnitFiles, d.job.IsLocal = []string{"run.py", "a.ini"}, []string{"a.ini"}, isLocal
+		d.expect(says("y"), 1, "lib/b.py")
+		if d.job = (Job{Dir: ".", Sent: []string{"run.py"}, Script: "run.py"}); isLocal { // No PC has seen the file.
+			d.expectRefusal(nil, 0, "not sent: a.ini\n")
+		} else {
+			d.expect(nil, 0, "a.ini", "lib/b.py")
+		}
+	}
+}
+
 func TestAYesCoversItsOwnUnchangedOutputs(t *testing.T) {
 	d := newDesk(t)
 	scope := d.expect(says("y"), 1, "a.ini", "lib/b.py").Scope
