@@ -49,7 +49,7 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here (make can use -B instead)",
-	unsent.Folder:    "create the folder in your script (mkdir -p), or list it under folders in a job.yaml",
+	unsent.Folder:    "create the folder in your script (mkdir -p), list it under folders in a job.yaml, or use --send-folder",
 }
 
 const (

@@ -67,8 +67,17 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 // codeRunners are programs and Python modules that run the user's code, although package calls finds no script in their arguments.
 var codeRunners = strings.Fields("make gmake snakemake pytest unittest java php gnuplot quarto cmd powershell pwsh")
 
-// computesPath matches a command that may read a file whose name no search can find.
-var computesPath = regexp.MustCompile(`\$\([^)]*\)"?/|\bgetline\b`)
+var (
+	// shellComputation matches a command substitution, an assignment, or an expansion that cuts a value.
+	shellComputation = regexp.MustCompile(`\$\(|\x60|(^|[\s;])\w+=|\$\{\w+[%#/]`)
+	// quietLookup matches shell code that gives no message about a missing file.
+	quietLookup = regexp.MustCompile(`[2&]> ?/dev/null|(\[|\btest) +(! +)?-[defrs] `)
+)
+
+// mayLackFilesUnnoticed reports whether a word of a command is shell or awk code whose missing files neither a search nor its errors show.
+func mayLackFilesUnnoticed(code string) bool {
+	return strings.Contains(code, "getline") || shellComputation.MatchString(code) && quietLookup.MatchString(code)
+}
 
 // ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else the first of
 // codeRunners, or else a checksum of the code in its command. A script that starts to call another keeps its answer.
@@ -80,11 +89,11 @@ func ownCodeOf(job *manifest.Spec) string {
 			return cmp.Or(c.Script, c.ProgramFile)
 		case c.Module != "" && len(job.Scripts) > 0:
 			return "-m " + c.Module
-		case slices.Contains(codeRunners, name):
+		case slices.Contains(codeRunners, name), strings.HasPrefix(c.Program, "./"): // The job builds such a program.
 			runner = cmp.Or(runner, name)
 		}
 	}
-	hasCode := slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" }) || slices.ContainsFunc(job.Job.Args, computesPath.MatchString)
+	hasCode := slices.ContainsFunc(list.Calls, func(c calls.Call) bool { return c.Code != "" }) || slices.ContainsFunc(job.Job.Args, mayLackFilesUnnoticed)
 	if runner == "" && (hasCode || len(list.Functions) > 0 || list.Doubt != "") {
 		return jobs.DigestOf(fmt.Appendf(nil, "%q", job.Job.Args)).String()
 	}

@@ -113,7 +113,8 @@ func TestOnlyOwnCodeGetsAQuestion(t *testing.T) {
 	for command, want := range map[string]bool{
 		"sh run.sh": true, "timeout 1h python tool.py": true, "python -m tool": true, "python -c 'print(1)'": true, "python -c 'print(2)'": true,
 		"awk -F, -v a=1 -f sum.awk a.txt": true, "sh -c 'sort a.txt | gawk -fother.awk'": true, "make -B all": true, "python -m pytest": true,
-		`sh -c 'cat "$(dirname a.txt)/rate"'`: true, `awk 'BEGIN { getline x < name }'`: true, "sh -c 'echo $(date)'": false,
+		`sh -c 'cat "$(dirname a.txt)/rate" 2>/dev/null'`: true, `sh -c 'd=.; [ -f $d/rate ]'`: true, "sh -c 'cc m.c -o m && ./m'": true,
+		"sh -c 'sort a.txt 2>/dev/null'": false, `awk 'BEGIN { getline x < name }'`: true, "sh -c 'echo $(date)'": false,
 		"awk -F f '{print}' a.txt": false, "sort a.txt": false, "sh -c 'sort a.txt | wc'": false, "python -m json.tool": false,
 	} {
 		script := ownCodeOf(checked(t, "units: 1\ncommand: "+command).Spec)

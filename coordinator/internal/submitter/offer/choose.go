@@ -170,7 +170,7 @@ func (c *chooser) reportExcluded(excluded []exclusion) {
 		return
 	}
 	n := notice.Infof("not sent with the folder: %s", sent.List(names))
-	if slices.ContainsFunc(excluded, func(e exclusion) bool { return e.reason == tooLarge || e.reason == hasPassword }) {
+	if slices.ContainsFunc(excluded, exclusion.mayBeNeeded) {
 		n.Kind, n.Hint = notice.Warning, "if the job needs such a file, and the PCs may read it, name it with "+c.Wording.Inputs
 	}
 	c.Notify(n)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -23,7 +24,7 @@ var ErrUndecided = errors.New("your script may need files that are not sent")
 
 // gap is the part of a folder that the stored answers leave undecided. It is the zero value if there is none.
 type gap struct {
-	files    []file
+	files    []file   // or only folders, whose paths end with a slash
 	obstacle error    // is set if there is no offer; see survey.refusal
 	approved []string // by an earlier yes
 }
@@ -69,7 +70,7 @@ func (c *chooser) follow(ctx context.Context, r folderRecord, hasGap bool) (surv
 	case isDeclined:
 		c.choice.IsFinal = true
 	case !hasGap: // The folder has nothing else to send.
-		c.shareUnitFiles(nil)
+		return c.send(survey{excluded: c.all.excluded}), nil
 	}
 	return survey{}, nil
 }
@@ -81,11 +82,28 @@ func (c *chooser) gapIn(r folderRecord) gap {
 	c.excludeByContent(&c.all)
 	approved, isApproved := r.approvalFor(c.scope())
 	g := gap{files: c.filesOutside(approved.Paths), obstacle: c.all.refusal, approved: approved.Paths}
-	large := slices.IndexFunc(c.all.excluded, func(e exclusion) bool { return e.reason == tooLarge })
 	if isApproved {
 		g.files = c.filesOutside(c.withUnchangedOutputs(approved.Paths))
-	} else if large >= 0 && len(g.files) == 0 {
-		g.obstacle = fmt.Errorf("has more than %d MiB of other files, such as %s", maxBytes>>20, c.all.excluded[large].path)
+	} else if !g.exists() {
+		g = c.gapWithoutFiles()
+	}
+	return g
+}
+
+// gapWithoutFiles returns the other ways in which a unit may differ from a run in a folder that has no file to offer.
+func (c *chooser) gapWithoutFiles() (g gap) {
+	for _, dir := range c.all.folders {
+		if strings.Contains(dir, "/") && !c.hasSentFiles(dir) { // Package folders selects the empty ones at the top.
+			g.files = append(g.files, file{path: dir + "/"})
+		}
+	}
+	if g.exists() {
+		return g
+	}
+	if i := slices.IndexFunc(c.all.excluded, exclusion.mayBeNeeded); i >= 0 {
+		g.obstacle = fmt.Errorf("has %s", c.all.excluded[i])
+	} else if cause := c.obstacleToSharing(nil); cause != "" && len(c.UnitFiles) > 1 {
+		g.obstacle = fmt.Errorf("has the files of other %ss, which a %[1]s does not get because %s", c.Wording.Unit, cause)
 	}
 	return g
 }

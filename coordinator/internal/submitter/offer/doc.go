@@ -12,13 +12,15 @@
 // Once a yes has covered the whole offer, it also covers later files and other scripts until that run of make or that Python process ends.
 // Those files then count as offered. A job for another group, or on this computer, ends that period, because a new file may be its result.
 //
-// If there is no offer, the user may only agree to run without the other files, which is stored as a no.
+// A folder without other files still needs a decision if it has a nested folder, a file that is too large or seems to contain a
+// password, or units whose files cannot be shared. If there is nothing to offer, the user may only agree to run without the other
+// files, which is stored as a no.
 //
 // # The files of other units
 //
 // After a yes, every unit also gets the files of the other units, if they fit the limits together with the other files. A job with
-// reuse does not, because each changed file would make all units run again. A folder without other files needs no decision, and its
-// units' files are shared in the same way, because they are sent anyway.
+// reuse does not, because each changed file would make all units run again. If there is nothing to decide, the units of
+// the user's own code share their files in the same way, because they are sent anyway.
 //
 // # Files that are never offered
 //

@@ -25,7 +25,7 @@ func (c *chooser) audience() string { return fmt.Sprintf("group %q, local %t", c
 
 // recordRestriction stores that this run of make has a confidential or local job.
 func (c *chooser) recordRestriction(ctx context.Context) {
-	if c.Group == "" && !c.IsLocal || currentMakeRun() == (makeRun{}) {
+	if c.Group == "" && !c.IsLocal || c.Answers.dir == "" || currentMakeRun() == (makeRun{}) {
 		return
 	}
 	c.store(ctx, func(r *folderRecord) bool {

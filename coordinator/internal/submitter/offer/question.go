@@ -39,8 +39,10 @@ func (t terminal) Ask(ctx context.Context, text string) (string, error) {
 
 // ask puts the question that a gap needs until the answer is yes or no. A typing error must not become a remembered answer.
 func (c *chooser) ask(ctx context.Context, g gap) (isYes bool, _ error) {
-	text, question, list := c.overview(g.files), c.sendQuestion(), c.fullList(g.files)
-	if g.obstacle != nil {
+	var text, question, list string
+	if g.obstacle == nil {
+		text, question, list = c.overview(g.files), c.sendQuestion(), c.fullList(g.files)
+	} else {
 		text = fmt.Sprintf("The other files %s cannot be sent, because the folder %s.\n", c.place(), printable(g.obstacle.Error()))
 		files := "the job's listed files"
 		if len(g.approved) > 0 {
@@ -85,12 +87,15 @@ func (c *chooser) place() string {
 }
 
 func (c *chooser) overview(files []file) string {
-	verb := "are"
+	noun, verb := "more file", "are"
+	if strings.HasSuffix(files[0].path, "/") {
+		noun = "empty folder"
+	}
 	if len(files) == 1 {
 		verb = "is"
 	}
 	text := fmt.Sprintf("%s %s (%s) %s not sent: %s\n",
-		program.Count(len(files), "more file"), c.place(), program.Bytes(uint64(sizeOf(files))), verb, summarize(files))
+		program.Count(len(files), noun), c.place(), program.Bytes(uint64(sizeOf(files))), verb, summarize(files))
 	if names := describeExcluded(c.all.excluded); len(names) > 0 {
 		text += "  left out even after a yes: " + sent.List(names) + "\n"
 	}
@@ -132,7 +137,7 @@ func summarize(files []file) string {
 func describeExcluded(excluded []exclusion) (names []string) {
 	var large []string
 	for _, e := range excluded {
-		switch text := fmt.Sprintf("%s (%s)", printable(e.path), e.reason); e.reason {
+		switch text := e.String(); e.reason {
 		case unlisted:
 		case tooLarge:
 			large = append(large, text)

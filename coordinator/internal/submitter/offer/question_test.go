@@ -329,7 +329,14 @@ func TestAFolderWithoutAnOfferNeedsADecision(t *testing.T) {
 	for text, fill := range map[string]func(*desk){
 		"many of them in raw/": func(d *desk) { putSized(d, ".", "raw/%d", 1100, 0) },
 		"is a home folder":     func(d *desk) { d.Setenv("HOME", results.Resolved(".")); d.Setenv("USERPROFILE", results.Resolved(".")) },
-		"such as large0": func(d *desk) {
+		"has db.ini (seems to contain a password)": func(d *desk) {
+			d.job.Sent = []string{"run.py", "a.ini", "lib/b.py"}
+			put(d, ".", map[string]string{"db.ini": "password=hunter2"})
+		},
+		"which a unit does not get because the job has reuse": func(d *desk) {
+			d.job.Sent, d.job.UnitFiles, d.job.Reuses = []string{"run.py", "a.ini", "lib/b.py"}, []string{"a.ini", "lib/b.py"}, true
+		},
+		"has large0 (too large)": func(d *desk) {
 			d.job.Sent = []string{"run.py", "a.ini", "lib/b.py"}
 			putSized(d, ".", "large%d", 1, maxBytes+1)
 		},
@@ -387,13 +394,23 @@ func TestTheFilesOfOtherUnits(t *testing.T) {
 	}
 }
 
+func TestNestedFoldersNeedADecision(t *testing.T) {
+	d, user := newDesk(t), says("y")
+	d.job.Sent = []string{"run.py", "a.ini", "lib/b.py"}
+	put(t, ".", map[string]string{"runs/1/": "", "runs/2/": ""})
+	d.expectRefusal(nil, 0, "not sent: runs/\n")
+	if got := d.expect(user, 1); !slices.Contains(got.Folders, "runs/2") || !strings.HasPrefix(user.screen[0], "2 empty folders here") {
+		t.Errorf("the folders are %q, after the question %q", got.Folders, user.screen)
+	}
+}
+
 func TestNoQuestion(t *testing.T) {
 	d := newDesk(t)
 	d.job.Script = ""
 	d.expect(says("y"), 0)
 	d.job.Script, d.job.Sent = "run.py", []string{"run.py", "a.ini", "lib/b.py"}
-	put(t, ".", map[string]string{"db.ini": "password=hunter2", "hr/2026/": ""})
-	if got := d.expect(says("y"), 0); len(got.Folders) > 0 || got.IsAgreed || got.IsFinal {
+	put(t, ".", map[string]string{"token.json": "", "figures/": ""})
+	if got := d.expect(says("y"), 0); len(got.Folders) > 0 || got.IsAgreed || got.IsFinal || !strings.Contains(d.messages, "token.json") {
 		t.Errorf("got %+v", got)
 	}
 }

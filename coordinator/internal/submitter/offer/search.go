@@ -41,6 +41,11 @@ type exclusion struct {
 	reason reason
 }
 
+func (e exclusion) String() string { return fmt.Sprintf("%s (%s)", printable(e.path), e.reason) }
+
+// mayBeNeeded reports whether the file is probably a job's data or settings.
+func (e exclusion) mayBeNeeded() bool { return e.reason == tooLarge || e.reason == hasPassword }
+
 // survey is the result of a search. Its lists are sorted by path.
 type survey struct {
 	files    []file
@@ -157,7 +162,9 @@ func (s *search) enter(dir string, first []fs.DirEntry) bool {
 				return false
 			}
 		}
-		s.folders = append(s.folders, dir)
+		if !s.hasSentFiles(dir) || s.reasonByName(dir) == "" { // The search enters any folder that has a file of the job.
+			s.folders = append(s.folders, dir)
+		}
 	}
 	if s.listed = append(s.listed, dir); !s.hasSentFiles(dir) {
 		if s.unsentFolders++; s.unsentFolders > maxFolders {

@@ -111,7 +111,7 @@ func TestEveryOtherFileAndFolderIsOffered(t *testing.T) {
 	if want := []string{"data/more.txt", "logs/1.log", "now/x", "rates.csv", "raw/loop/x", "raw/x"}; err != nil || !slices.Equal(got.Files, want) {
 		t.Errorf("sent %q, %v", got.Files, err)
 	}
-	if !slices.Contains(got.Folders, "a/b/c/d") {
+	if !slices.Contains(got.Folders, "a/b/c/d") || slices.Contains(got.Folders, "private") {
 		t.Errorf("the folders are %q", got.Folders)
 	}
 }

@@ -19,23 +19,28 @@ func (c *chooser) shareUnitFiles(others []file) {
 
 // unsharedNotice returns the zero value if the units' files can be shared.
 func (c *chooser) unsharedNotice(others []file) notice.Notice {
-	var cause string
-	switch {
-	case len(c.UnitFiles) == 0:
-		return notice.Notice{}
-	case c.Reuses:
-		cause = "the job has reuse"
-	case len(others)+len(c.UnitFiles) > maxFiles:
-		cause = "the folder has too many files"
-	case sizeOf(others)+c.sizeOfUnitFiles() > maxBytes:
-		cause = "the folder is too large"
-	case c.Exclude != nil && slices.ContainsFunc(c.UnitFiles, func(name string) bool { return c.Exclude(name) != "" }):
-		cause = "the job must not give some of them to all"
-	default:
+	cause := c.obstacleToSharing(others)
+	if cause == "" {
 		return notice.Notice{}
 	}
 	return notice.Infof("each %s gets only its own files, because %s", c.Wording.Unit, cause).
 		WithHint("if it needs those of the others, name " + printable(inputFor(c.UnitFiles)) + " with " + c.Wording.Inputs)
+}
+
+// obstacleToSharing returns a clause, or "".
+func (c *chooser) obstacleToSharing(others []file) string {
+	switch {
+	case len(c.UnitFiles) == 0:
+	case c.Reuses:
+		return "the job has reuse"
+	case len(others)+len(c.UnitFiles) > maxFiles:
+		return "the folder has too many files"
+	case sizeOf(others)+c.sizeOfUnitFiles() > maxBytes:
+		return "the folder is too large"
+	case c.Exclude != nil && slices.ContainsFunc(c.UnitFiles, func(name string) bool { return c.Exclude(name) != "" }):
+		return "the job must not give some of them to all"
+	}
+	return ""
 }
 
 // sizeOfUnitFiles skips a file that has vanished, which the upload reports.
