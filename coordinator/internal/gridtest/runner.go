@@ -34,7 +34,6 @@ type Result struct {
 	Blocks  time.Duration // how long it takes CPU time, and none after that; 0: all the time
 	Spoils  int           // checkpoints from this one on are garbage, if above zero
 	Memory  uint64        // bytes that it needs after half of its time; it is killed then if its limit is lower
-
 }
 
 // Work says what becomes of units. It is called when one starts, by many at once.
