@@ -28,7 +28,7 @@ func runBash(t *testing.T, dir, script string) (stdout, stderr string, ok bool) 
 	var out, messages strings.Builder
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &messages
-	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + t.TempDir(), "TMPDIR=" + os.TempDir(), "LANG=C.UTF-8", "PARALLEL_SHELL=/bin/bash"}
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + t.TempDir(), "TMPDIR=" + os.TempDir(), "LANG=C.UTF-8", "PARALLEL_SHELL=/bin/bash", "GRID_SEND_FOLDER=false"}
 	err := cmd.Run()
 	return out.String(), messages.String(), err == nil
 }

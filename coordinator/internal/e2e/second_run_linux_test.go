@@ -71,7 +71,7 @@ var secondRuns = []struct{ name, script, stdout string }{
 		echo 'mkdir -p sizes; echo $GRID_SEED >sizes/$1' >size.sh
 		line() { gridctl parallel --reuse --replace sh "$@" 2>&1 | grep -E '^(reusing|changed|warning)'; }
 		line size.sh ::: a b; seed=$(cat sizes/a); mkdir __pycache__; line size.sh ::: a b
-		echo '[ $1 = c ] && echo c >"$(cat where)/c"; true' >other.sh; echo made >where
+		echo '[ $1 = c ] && echo c >made/c; true' >other.sh; echo made >where
 		line other.sh {} where ::: a b
 		gridctl parallel 'mkdir made; touch made/{}' ::: x
 		line other.sh {} where ::: a b c; cat made/c

@@ -110,7 +110,8 @@ class SendFolder(GridTest):
 class Decision(GridTest):
     def setUp(self):
         super().setUp()
-        self.enterContext(mock.patch.dict(os.environ, GRID_SEND_FOLDER="", GRID_CONFIG=str(self.root / "login"), XDG_CACHE_HOME=str(self.root)))
+        self.enterContext(mock.patch.dict(os.environ, GRID_SEND_FOLDER="", GRID_CONFIG=str(self.root / "login"), XDG_CACHE_HOME=str(self.root),
+                                          MAKELEVEL=""))  # A yes would last for all of make test.
         self.enterContext(mock.patch.object(_offer, "_agreed", {}))
         self.enterContext(mock.patch.object(_offer, "open_keyboard", contextlib.nullcontext))
         self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
