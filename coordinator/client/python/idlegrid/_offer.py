@@ -94,12 +94,12 @@ class Offer:
                 raise
             self._notify(evidence("unknown", f"later calls get only those files of the folder that went with earlier ones: {error}"))
             return latest
-        only_files: Event = event | {"listed": []}
-        self._latest[folder] = _Answer(only_files, _stamps(only_files))
         for notice in map(notice_of, event.get("notices", ())):
             self._progress.note(notice._replace(topic=notice.text.partition(":")[0]))  # Its list of files may keep growing.
         if event["final"]:
             return _Answer(event, None)
+        only_files: Event = event | {"listed": []}
+        self._latest[folder] = _Answer(only_files, _stamps(only_files))
         stamps = _stamps(event)
         return _Answer(event, stamps, all(stamp is not None and is_settled(*stamp) for stamp in stamps), per_call)
 

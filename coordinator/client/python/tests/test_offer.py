@@ -161,6 +161,14 @@ class Decision(GridTest):
             self.write("salaries.csv", str(grid.submit(abs, -1).result()))
         self.assertRaisesRegex(idlegrid.GridError, "not sent: salaries.csv\n", self.rate)
 
+    def test_a_library_call_does_not_decide_for_a_folder_above_the_limits(self):
+        for n in range(1001):
+            self.write(f"conf/{n}", "")
+        os.environ["GRID_SEND_FOLDER"] = "true"
+        with self.executor() as grid:
+            self.assertEqual(grid.submit(abs, -1).result(), 1)
+            self.assertRaisesRegex(idlegrid.GridError, "more than 1000 other files", grid.submit, self.read, "conf", "1")
+
     def test_a_no_covers_later_files(self):
         self.write("conf/rate", "1.2")
         ask = self.in_notebook("n")

@@ -45,7 +45,8 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 	if d.line == nil && o.Folder.Send == nil {
 		options.Wording.Send, options.Wording.Decline = "write send_folder: true in "+d.name, "write send_folder: false in "+d.name
 	}
-	if (o.SkipUnsent || !job.Job.IsNative()) && options.Send == nil { // No result of the search would be used.
+	isRestricted := job.Job.Group != nil || o.Purpose == RunHere // Choose records such a job, even if it gets no files.
+	if (o.SkipUnsent || !job.Job.IsNative() && !isRestricted) && options.Send == nil {
 		return manifest.Others{}, nil
 	}
 	j := offer.Job{
@@ -82,6 +83,9 @@ func mayLackFilesUnnoticed(code string) bool {
 // ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else the first of
 // codeRunners, or else a checksum of the code in its command. A script that starts to call another keeps its answer.
 func ownCodeOf(job *manifest.Spec) string {
+	if !job.Job.IsNative() {
+		return ""
+	}
 	list, runner := job.Followed(), ""
 	for _, c := range list.Calls {
 		switch name := cmp.Or(c.Module, strings.TrimSuffix(path.Base(c.Program), ".exe")); {
@@ -89,7 +93,7 @@ func ownCodeOf(job *manifest.Spec) string {
 			return cmp.Or(c.Script, c.ProgramFile)
 		case c.Module != "" && len(job.Scripts) > 0:
 			return "-m " + c.Module
-		case slices.Contains(codeRunners, name), strings.HasPrefix(c.Program, "./"): // The job builds such a program.
+		case slices.Contains(codeRunners, name), strings.HasPrefix(c.Program, "./"): // The second is a program that the job builds.
 			runner = cmp.Or(runner, name)
 		}
 	}

@@ -84,7 +84,9 @@ func Choose(ctx context.Context, j Job, o Options) (Choice, error) {
 	}
 	defer p.close()
 	c := &chooser{project: p, Options: o, all: p.searchAll()}
-	c.recordRestriction(ctx)
+	if err := c.recordRestriction(ctx); err != nil {
+		return Choice{}, err
+	}
 	var chosen survey
 	switch {
 	case o.Send != nil && *o.Send:

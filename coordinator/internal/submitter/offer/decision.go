@@ -63,7 +63,9 @@ func (c *chooser) follow(ctx context.Context, r folderRecord, hasGap bool) (surv
 	switch isDeclined := slices.Contains(r.Declined, c.Script); {
 	case !isDeclined && !hasGap && (isApproved || c.yesLasts(r)):
 		c.choice.IsAgreed = true
-		c.renewApproval(ctx, approved)
+		if err := c.renewApproval(ctx, approved); err != nil {
+			return survey{}, err
+		}
 		return c.chooseAll()
 	case isApproved:
 		return c.chooseApproved(c.withUnchangedOutputs(approved.Paths))

@@ -24,35 +24,32 @@ func (c *chooser) hasAgreed() bool { return c.Agreed == c.outputScope().checksum
 func (c *chooser) audience() string { return fmt.Sprintf("group %q, local %t", c.Group, c.IsLocal) }
 
 // recordRestriction stores that this run of make has a confidential or local job.
-func (c *chooser) recordRestriction(ctx context.Context) {
+func (c *chooser) recordRestriction(ctx context.Context) error {
 	if c.Group == "" && !c.IsLocal || c.Answers.dir == "" || currentMakeRun() == (makeRun{}) {
-		return
+		return nil
 	}
-	c.store(ctx, func(r *folderRecord) bool {
+	_, err := c.update(ctx, folderRecord{Folder: c.resolved}, func(r *folderRecord) (bool, error) {
 		if r.Restricted == nil {
 			r.Restricted = map[string]makeRun{}
 		}
 		isNew := r.Restricted[c.audience()] != currentMakeRun()
 		r.Restricted[c.audience()] = currentMakeRun()
-		return isNew
+		return isNew, nil
 	})
+	return err
 }
 
 // renewApproval stores that a yes lasts for this run of make, and the new files that it has covered so far. A run on this computer adds
 // no files, because a later submission would send them unseen.
-func (c *chooser) renewApproval(ctx context.Context, approved approval) {
+func (c *chooser) renewApproval(ctx context.Context, approved approval) error {
 	c.excludeByContent(&c.all)
 	run, hasNewFiles := currentMakeRun(), len(c.filesOutside(approved.Paths)) > 0
 	if isLasting := c.hasAgreed() || run != (makeRun{}); !isLasting || !hasNewFiles && approved.Make == run || hasNewFiles && c.IsLocal {
-		return
+		return nil
 	}
-	c.store(ctx, func(r *folderRecord) bool {
+	_, err := c.update(ctx, folderRecord{Folder: c.resolved}, func(r *folderRecord) (bool, error) {
 		r.approve(c.approvalOfAll(*r))
-		return true
+		return true, nil
 	})
-}
-
-// store is update for a change that cannot fail. The only other error is that of ctx, which also ends the caller.
-func (c *chooser) store(ctx context.Context, change func(*folderRecord) (isChanged bool)) {
-	_, _ = c.update(ctx, folderRecord{Folder: c.resolved}, func(r *folderRecord) (bool, error) { return change(r), nil })
+	return err
 }
