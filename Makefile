@@ -231,7 +231,7 @@ fuzz: ## fuzz every decoder for FUZZTIME each
 bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet machine (over an hour; some need root, clang, Xvfb and dbus-daemon)
 	WASI_SYSROOT=$(WASI_SYSROOT) $(GO) test -run '^$$' -bench Figures -benchtime 1x -timeout 0 ./coordinator/internal/e2e
 	$(GO) test -run '^$$' -bench 'Figures(Stop|Foreground|Harvest)' -benchtime 1x -timeout 0 ./agent/executor
-	$(GO) test -run '^$$' -bench FiguresSearch -benchtime 5x ./coordinator/internal/submitter/offer
+	$(GO) test -run '^$$' -bench FiguresSearch -benchtime 5x ./coordinator/internal/submitter/draft/offer
 	TEST_SUITE=slow OFFICE_FIGURES=1 TMPDIR=$$(deploy/tools/scratch.sh) bash -o pipefail -c \
 		"$(GO) test -run '^TestOffice' -count 1 -v -timeout 0 ./coordinator/internal/gridtest | grep -E 'figure:|FAIL|^panic|^ok'"
 

@@ -18,11 +18,11 @@ import (
 	"net"
 
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )

@@ -10,12 +10,12 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"

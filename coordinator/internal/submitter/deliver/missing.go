@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"idlegrid/coordinator/internal/submitter/collect"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs/notice"

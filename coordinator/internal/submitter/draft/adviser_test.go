@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"

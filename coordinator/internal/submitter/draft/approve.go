@@ -3,8 +3,8 @@ package draft
 import (
 	"fmt"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )

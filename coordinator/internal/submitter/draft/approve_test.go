@@ -11,9 +11,9 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"

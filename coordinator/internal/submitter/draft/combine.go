@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/manifest"
 )
 

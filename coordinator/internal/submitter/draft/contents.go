@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )

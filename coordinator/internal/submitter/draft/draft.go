@@ -2,9 +2,9 @@ package draft
 
 import (
 	"idlegrid/agent/executor"
-	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"

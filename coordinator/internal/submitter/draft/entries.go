@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unique"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"

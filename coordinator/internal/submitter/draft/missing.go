@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"

@@ -8,10 +8,10 @@ import (
 	"path"
 	"slices"
 
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"

@@ -5,10 +5,10 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"

@@ -11,10 +11,10 @@ import (
 
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 )
 
 func inPrivateProject(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs"
 )
 

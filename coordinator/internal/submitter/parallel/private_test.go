@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/calls"
 )
 

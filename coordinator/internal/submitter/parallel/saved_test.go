@@ -11,7 +11,7 @@ import (
 	"testing/fstest"
 
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs/calls"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"idlegrid/agent/program"
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 )

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 )
 
 var cmdExe = Caller{WindowsDir: `C:\My Work`, Shell: "cmd"}

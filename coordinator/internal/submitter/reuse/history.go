@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"

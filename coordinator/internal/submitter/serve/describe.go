@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"os"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
 )
 
 // describe summarises the files and values that a client is about to send, and lists those that look private.

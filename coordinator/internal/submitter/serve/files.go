@@ -6,7 +6,7 @@ import (
 	"errors"
 	"os"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 )
 
 // folderWith returns a folder with files that are given as NAME or NAME=content.

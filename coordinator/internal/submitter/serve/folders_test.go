@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 )
 
 func (s *session) askFolders(dir, script string, values ...string) event {

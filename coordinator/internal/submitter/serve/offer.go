@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/keyboard"
-	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"

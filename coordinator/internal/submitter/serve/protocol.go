@@ -10,10 +10,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/local"
-	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"

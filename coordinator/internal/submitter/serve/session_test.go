@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/unsent"
 )
 
 // emptyModule is a valid WebAssembly program. The tests' pools run a function in its place.

@@ -11,8 +11,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs/plan"
 )

@@ -16,7 +16,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/offer"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"

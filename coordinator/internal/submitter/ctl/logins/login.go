@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"

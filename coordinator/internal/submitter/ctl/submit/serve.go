@@ -10,8 +10,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/local"
-	"idlegrid/coordinator/internal/submitter/offer"
 	"idlegrid/coordinator/internal/submitter/serve"
 )
 

@@ -18,11 +18,11 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/resume"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )

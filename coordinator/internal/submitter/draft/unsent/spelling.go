@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 )
 
 // appendedGlob matches the text that a script appends to a computed folder, as in folder + r"\*.csv".

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"

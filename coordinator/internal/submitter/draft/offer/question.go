@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/coordinator/internal/submitter/sent"
 )
 
 // answerTimeout is the time after which an unanswered question ends the command.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/coordinator/internal/submitter/winpath"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 )
 
 // maxListings bounds the folders that one search lists, because a job may lie in a very large tree.

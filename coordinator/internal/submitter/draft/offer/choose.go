@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
-	"idlegrid/coordinator/internal/submitter/workbook"
+	"idlegrid/coordinator/internal/submitter/draft/workbook"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
