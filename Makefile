@@ -212,7 +212,7 @@ acceptance-wine: build ## run gridaccept under wine (needs the same, zip and mic
 	deploy/test/acceptance-wine.sh
 
 # The detector cannot see into the programs that the end-to-end tests start, and has nothing to find in sequential packages.
-SEQUENTIAL := /(deploy|jobs/(examples/.*|ledger|manifest|yamlfile)|internal/(e2e|costs|guestfs|snapshot))$$
+SEQUENTIAL := /(deploy|jobs/(examples/.*|ledger|manifest|upload|yamlfile)|draft/jobfile|internal/(e2e|costs|guestfs|snapshot))$$
 RACEFLAGS ?= -short
 race: $(TOOLS)/gotestsum ## run the slow suite with -short and the race detector (needs a C compiler)
 	@TEST_SUITE=$${TEST_SUITE:-slow} deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')

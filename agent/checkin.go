@@ -17,8 +17,8 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
+	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -56,7 +56,7 @@ func (a *Agent) sandboxState() (state, platform string) {
 	case err != nil:
 		return "unavailable", ""
 	}
-	return "ready", environment.Platform()
+	return "ready", jobs.Platform()
 }
 
 // programs divides the table of common tools into the programs that units find and those that they do not. The coordinator needs

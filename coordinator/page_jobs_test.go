@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -55,7 +56,7 @@ func TestWebUIShowsTheCommandOfOneLiners(t *testing.T) {
 		"name: parallel, command: [" + strings.Repeat("x", 61) + "]": strings.Repeat("x", 60) + "…",
 		"name: other, command: [gzip]":                               "",
 	} {
-		spec, err := manifest.Options{}.Read(strings.NewReader("{platforms: [linux-64], units: {count: 1}, "+settings+"}"), "job.yaml", t.TempDir())
+		spec, err := jobfiletest.Read("{platforms: [linux-64], units: {count: 1}, "+settings+"}", t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}

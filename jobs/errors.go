@@ -115,3 +115,8 @@ func pathsIn(err error) (paths []string) {
 	}
 	return paths
 }
+
+// Fault returns an error of kind Invalid whose message reads as the rest of a sentence about a file or value. The hint may be empty.
+func Fault(message, hint string) error {
+	return &Error{Kind: Invalid, Hint: hint, Err: errors.New(message)}
+}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // MemoryExceededText starts the failure text of a native unit that exceeded a limit, given in bytes. Reports have no field for the

@@ -17,7 +17,6 @@ import (
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -49,7 +48,7 @@ const (
 )
 
 // NativeRuntime names the native runtime of this machine in reports and checkpoints, such as "native linux-64".
-func NativeRuntime() string { return RuntimeNative + " " + environment.Platform() }
+func NativeRuntime() string { return RuntimeNative + " " + jobs.Platform() }
 
 // nativeDriver runs native programs in sandboxes.
 type nativeDriver struct {

@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload/uploadtest"
 )
 
 // secretFile is large enough for a pack of such files to have many chunks of ciphertext.
@@ -29,12 +29,9 @@ func openSecretJob(t *testing.T) (c *stage.Confidential, dir *blobs.Dir, scratch
 	for i := range 100 {
 		must(t, os.WriteFile(filepath.Join(project, fmt.Sprintf("%02d.txt", i)), secretFile(i), 0o600))
 	}
-	text := "{name: j, group: hr, command: [env], platforms: [linux-64], units: 1, inputs: '*.txt'}"
-	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", project)
-	must(t, err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	must(t, err)
-	build, err = build.Pack()
+	r := uploadtest.Recipe(project, "*.txt")
+	r.Job.Group = &manifest.Group{Name: "hr"}
+	build, err := uploadtest.Build(r).Pack()
 	must(t, err)
 	public, private, err := ed25519.GenerateKey(nil)
 	must(t, err)

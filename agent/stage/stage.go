@@ -14,7 +14,6 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/region"
@@ -134,7 +133,7 @@ func (j *Job) localEnv(env []manifest.EnvVar) []manifest.EnvVar {
 
 // CheckPlatform returns an error unless the job's native commands are meant for this machine's platform.
 func CheckPlatform(m *manifest.Manifest) error {
-	if here := environment.Platform(); !slices.Contains(m.Platforms, here) {
+	if here := jobs.Platform(); !slices.Contains(m.Platforms, here) {
 		return jobs.Errorf(jobs.Unsupported, "job %s runs on %s, and this machine is %s", m.Name, strings.Join(m.Platforms, " and "), here)
 	}
 	return nil
@@ -156,7 +155,7 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 	if !strings.Contains(command, "${") {
 		j.Program.Command = command
 	}
-	packages := j.Plan.Packages(environment.Platform())
+	packages := j.Plan.Packages(jobs.Platform())
 	for _, p := range packages {
 		j.Program.Packages = append(j.Program.Packages, executor.Package{Name: path.Base(p.Path), Blob: p.Blob})
 	}

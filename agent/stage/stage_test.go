@@ -4,16 +4,14 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload/uploadtest"
 )
 
 func must(t testing.TB, err error) {
@@ -30,11 +28,14 @@ func TestEveryFileHasItsDigest(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte("\x00asm"+name), 0o600))
 	}
 	for _, stdin := range []string{"stdin.txt", "${file}"} {
-		yaml := "name: j\nprogram: p.wasm\ninputs: [shared.txt]\nunits: {files: '*.csv'}\nargs: ['${file}']\nstdin: " + stdin
-		spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", dir)
-		must(t, err)
-		build, err := spec.Build(jobs.KeyID{1}, time.Now())
-		must(t, err)
+		r := uploadtest.AddUnitFiles(uploadtest.Recipe(dir, "shared.txt"), "*.csv")
+		r.Job.Runtime, r.Program, r.Checked = manifest.RuntimeWasm, "p.wasm", map[string]jobs.Digest{"p.wasm": jobs.DigestOf([]byte("\x00asmp.wasm"))}
+		if stdin == "${file}" {
+			r.Table.Stdin = stdin
+		} else {
+			r.Stdin = stdin
+		}
+		build := uploadtest.Build(r)
 		p, err := plan.Open(build.Manifest, build.ReadBlob)
 		must(t, err)
 		job, err := stage.Load(t.Context(), nil, p, func(_ context.Context, b jobs.Blob) (string, error) { return b.Digest.String(), nil })
@@ -66,14 +67,11 @@ type installed bool
 func (i installed) IsInstalled([]executor.Package) bool { return bool(i) }
 
 func TestInstalledPackagesAreFetchedOnDemand(t *testing.T) {
-	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: tool\nunits: 1"), "job.yaml", t.TempDir())
-	must(t, err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	must(t, err)
+	build := uploadtest.Build(uploadtest.Recipe(t.TempDir(), ""))
 	m := build.Manifest
-	m.Platforms = []string{environment.Platform()}
+	m.Platforms = []string{jobs.Platform()}
 	p := &plan.Plan{Contents: &plan.Contents{Manifest: m, Inputs: []manifest.Input{{
-		Path: manifest.PackageFolder(environment.Platform()) + "00000/tool.conda", Role: manifest.RolePackage, Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1},
+		Path: manifest.PackageFolder(jobs.Platform()) + "00000/tool.conda", Role: manifest.RolePackage, Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1},
 	}}}}
 	for _, isInstalled := range []installed{false, true} {
 		fetched := false

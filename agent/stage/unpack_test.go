@@ -23,6 +23,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload/uploadtest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -31,11 +32,7 @@ func TestUnpacking(t *testing.T) {
 	for i := range 100 {
 		must(t, os.WriteFile(filepath.Join(project, fmt.Sprintf("%02d.txt", i)), fmt.Appendf(nil, "file %02d", i), 0o600))
 	}
-	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1, inputs: '*.txt'}"), "job.yaml", project)
-	must(t, err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	must(t, err)
-	build, err = build.Pack()
+	build, err := uploadtest.Build(uploadtest.Recipe(project, "*.txt")).Pack()
 	must(t, err)
 	p, err := plan.Open(build.Manifest, build.ReadBlob)
 	must(t, err)
@@ -105,10 +102,7 @@ func splitPlan(t *testing.T, parts ...string) (*plan.Plan, map[jobs.Blob][]byte)
 	encoded, err := manifest.EncodeInputs(append(list, manifest.Input{Path: ".grid/index", Blob: store(index), Role: manifest.RoleIndex}))
 	must(t, err)
 
-	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: 1}"), "job.yaml", t.TempDir())
-	must(t, err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	must(t, err)
+	build := uploadtest.Build(uploadtest.Recipe(t.TempDir(), ""))
 	build.Manifest.Inputs, build.Manifest.Features = store(encoded), []string{"packed"}
 	p, err := plan.Open(build.Manifest, func(b jobs.Blob) ([]byte, error) { return stored[b], nil })
 	must(t, err)

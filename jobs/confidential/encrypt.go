@@ -21,6 +21,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -35,7 +36,7 @@ type Readers struct {
 
 // Encrypt returns the job to submit in place of a group's job. It writes the ciphertexts into an empty folder, which the caller
 // removes after the upload.
-func Encrypt(ctx context.Context, build *manifest.Build, readers Readers, folder string) (*manifest.Build, error) {
+func Encrypt(ctx context.Context, build *upload.Build, readers Readers, folder string) (*upload.Build, error) {
 	if build.Manifest.Group == nil || len(readers.Machines) == 0 {
 		return nil, jobs.Errorf(jobs.Invalid, "job %s has no group of machines to be encrypted for", build.Manifest.Name)
 	}
@@ -51,7 +52,7 @@ func Encrypt(ctx context.Context, build *manifest.Build, readers Readers, folder
 	if err != nil {
 		return nil, err
 	}
-	public := &manifest.Build{Manifest: &manifest.Manifest{}}
+	public := &upload.Build{Manifest: &manifest.Manifest{}}
 	contents := &gridv1.SecretContents{Key: key.identity.String(), Manifest: build.Payload}
 	for i, f := range build.Files {
 		entry := &gridv1.EncryptedBlob{Plaintext: record.BlobToProto(f.Blob)}
@@ -71,7 +72,7 @@ func Encrypt(ctx context.Context, build *manifest.Build, readers Readers, folder
 }
 
 // describe adds the manifest, its program and its input list to a job that has its inputs.
-func describe(public *manifest.Build, secret *manifest.Manifest, contents *gridv1.SecretContents, readers Readers, folder string) error {
+func describe(public *upload.Build, secret *manifest.Manifest, contents *gridv1.SecretContents, readers Readers, folder string) error {
 	m := public.Manifest
 	copyPublicFields(m, secret)
 	m.Group = &manifest.Group{Name: secret.Group.Name}
@@ -119,14 +120,14 @@ func copyPublicFields(to, from *manifest.Manifest) {
 	to.Avoid, to.VerifyPercent, to.Tolerance = from.Avoid, from.VerifyPercent, from.Tolerance
 }
 
-func addFile(build *manifest.Build, path string, data []byte) (jobs.Blob, error) {
+func addFile(build *upload.Build, path string, data []byte) (jobs.Blob, error) {
 	blob := jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}
-	build.Files = append(build.Files, manifest.TemporaryFile(path, blob))
+	build.Files = append(build.Files, upload.LocalFile(path, blob))
 	return blob, os.WriteFile(path, data, 0o600)
 }
 
 // perUnitBlobs reports for each blob in a job's input list whether only some units need it.
-func perUnitBlobs(build *manifest.Build) (map[jobs.Blob]bool, error) {
+func perUnitBlobs(build *upload.Build) (map[jobs.Blob]bool, error) {
 	perUnit := map[jobs.Blob]bool{}
 	if build.Manifest.Inputs.IsZero() || build.Manifest.SharesUnitFiles() {
 		return perUnit, nil
@@ -147,13 +148,13 @@ func perUnitBlobs(build *manifest.Build) (map[jobs.Blob]bool, error) {
 }
 
 // encryptFiles returns the blobs in which each file is stored.
-func encryptFiles(ctx context.Context, key *Key, files []manifest.File, folder string) ([][]manifest.File, error) {
-	stored := make([][]manifest.File, len(files))
+func encryptFiles(ctx context.Context, key *Key, files []upload.File, folder string) ([][]upload.File, error) {
+	stored := make([][]upload.File, len(files))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, f := range files {
 		if f.Public {
-			stored[i] = []manifest.File{f}
+			stored[i] = []upload.File{f}
 			continue
 		}
 		group.Go(func() (err error) {
@@ -164,7 +165,7 @@ func encryptFiles(ctx context.Context, key *Key, files []manifest.File, folder s
 	return stored, group.Wait()
 }
 
-func encryptFile(ctx context.Context, key *Key, f manifest.File, folder string, partSize int64) (parts []manifest.File, err error) {
+func encryptFile(ctx context.Context, key *Key, f upload.File, folder string, partSize int64) (parts []upload.File, err error) {
 	r, err := f.Open()
 	if err != nil {
 		return nil, err
@@ -182,7 +183,7 @@ func encryptFile(ctx context.Context, key *Key, f manifest.File, folder string, 
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, manifest.TemporaryFile(path, blob))
+		parts = append(parts, upload.LocalFile(path, blob))
 	}
 	return parts, nil
 }

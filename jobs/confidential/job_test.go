@@ -18,22 +18,10 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
+	"idlegrid/jobs/upload/uploadtest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-const secretJob = `
-name: job
-group: finance
-command: [echo, CANARY-argument, '${file}']
-platforms: [linux-64]
-env: {CANARY_NAME: CANARY-value}
-inputs: [CANARY-shared]
-outputs: [CANARY-output]
-restart_files: [CANARY-restart]
-units: {files: 'CANARY-*.csv'}
-seed: 7
-combine: {command: [cat, CANARY-combine]}
-`
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -52,7 +40,7 @@ func publicOf(key ed25519.PrivateKey) ed25519.PublicKey {
 
 var submitter, member, outsider = keyNumber(1), keyNumber(2), keyNumber(3)
 
-func buildJob(t testing.TB, files int) *manifest.Build {
+func buildJob(t testing.TB, files int) *upload.Build {
 	t.Helper()
 	dir := t.TempDir()
 	for i := range files + 1 {
@@ -64,11 +52,16 @@ func buildJob(t testing.TB, files int) *manifest.Build {
 			t.Fatal(err)
 		}
 	}
-	spec := must(manifest.Options{}.Read(strings.NewReader(secretJob), "job.yaml", dir))
+	spec := uploadtest.AddUnitFiles(uploadtest.Recipe(dir, "CANARY-shared"), "CANARY-*.csv")
+	j := &spec.Job
+	j.Group, j.Seed = &manifest.Group{Name: "finance"}, 7
+	j.Args, j.Env = []string{"echo", "CANARY-argument", "${file}"}, []manifest.EnvVar{{Name: "CANARY_NAME", Value: "CANARY-value"}}
+	j.Outputs, j.RestartFiles = []string{"CANARY-output"}, []string{"CANARY-restart"}
+	j.Combine = &manifest.Combine{Native: true, Args: []string{"cat", "CANARY-combine"}}
 	return must(must(spec.Build(jobs.KeyID(jobs.DigestOf(publicOf(submitter))), time.Now())).Pack())
 }
 
-func encryptJob(t testing.TB, build *manifest.Build) (*manifest.Build, error) {
+func encryptJob(t testing.TB, build *upload.Build) (*upload.Build, error) {
 	return Encrypt(t.Context(), build, Readers{Submitter: publicOf(submitter), Machines: []ed25519.PublicKey{publicOf(member)}}, t.TempDir())
 }
 
@@ -195,7 +188,7 @@ func TestLargeFileIsEncryptedInParts(t *testing.T) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f := manifest.TemporaryFile(path, jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(size)})
+		f := upload.LocalFile(path, jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(size)})
 		parts := must(encryptFile(t.Context(), key, f, t.TempDir(), 10))
 		var joined []byte
 		for _, part := range parts {
@@ -209,7 +202,7 @@ func TestLargeFileIsEncryptedInParts(t *testing.T) {
 
 func TestFileThatChangesIsNotEncrypted(t *testing.T) {
 	build := buildJob(t, 3)
-	f := build.Files[slices.IndexFunc(build.Files, func(f manifest.File) bool { return f.Path != "" })]
+	f := build.Files[slices.IndexFunc(build.Files, func(f upload.File) bool { return f.Path != "" })]
 	if err := os.WriteFile(f.Path, make([]byte, f.Blob.Size), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // conflict is the solver's explanation of why requirements cannot be met.

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/notice"
 )
 

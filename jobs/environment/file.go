@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/notice"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/notice"
 )
 

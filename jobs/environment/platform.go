@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 )
@@ -12,32 +11,17 @@ import (
 // DefaultPlatform is the platform of a request that names none.
 const DefaultPlatform = "linux-64"
 
-// platforms maps conda's platform names to those of Go and pip.
+// platforms maps conda's platform names to those of pip.
 var platforms = map[string]struct {
-	goName    string
 	pipTags   []string       // for pip download --platform
 	wheelTags *regexp.Regexp // matches the platform tags of compatible wheels
 }{
-	"linux-64":      {"linux-amd64", []string{"manylinux_2_28_x86_64", "manylinux2014_x86_64"}, regexp.MustCompile(`^(many)?linux.*_x86_64$`)},
-	"linux-aarch64": {"linux-arm64", []string{"manylinux_2_28_aarch64", "manylinux2014_aarch64"}, regexp.MustCompile(`^(many)?linux.*_aarch64$`)},
-	"osx-64":        {"darwin-amd64", []string{"macosx_12_0_x86_64"}, regexp.MustCompile(`^macosx_.*_(x86_64|universal2)$`)},
-	"osx-arm64":     {"darwin-arm64", []string{"macosx_12_0_arm64"}, regexp.MustCompile(`^macosx_.*_(arm64|universal2)$`)},
-	"win-64":        {"windows-amd64", []string{"win_amd64"}, regexp.MustCompile(`^win_amd64$`)},
-	"win-arm64":     {"windows-arm64", []string{"win_arm64"}, regexp.MustCompile(`^win_arm64$`)},
-}
-
-// Platform returns conda's name for this machine, such as linux-64, or GOOS-GOARCH if it is not one of Platforms.
-func Platform() string { return PlatformOf(runtime.GOOS + "/" + runtime.GOARCH) }
-
-// PlatformOf is Platform for a machine that is described as GOOS/GOARCH.
-func PlatformOf(machine string) string {
-	goName := strings.ReplaceAll(machine, "/", "-")
-	for name, p := range platforms {
-		if p.goName == goName {
-			return name
-		}
-	}
-	return goName
+	"linux-64":      {[]string{"manylinux_2_28_x86_64", "manylinux2014_x86_64"}, regexp.MustCompile(`^(many)?linux.*_x86_64$`)},
+	"linux-aarch64": {[]string{"manylinux_2_28_aarch64", "manylinux2014_aarch64"}, regexp.MustCompile(`^(many)?linux.*_aarch64$`)},
+	"osx-64":        {[]string{"macosx_12_0_x86_64"}, regexp.MustCompile(`^macosx_.*_(x86_64|universal2)$`)},
+	"osx-arm64":     {[]string{"macosx_12_0_arm64"}, regexp.MustCompile(`^macosx_.*_(arm64|universal2)$`)},
+	"win-64":        {[]string{"win_amd64"}, regexp.MustCompile(`^win_amd64$`)},
+	"win-arm64":     {[]string{"win_arm64"}, regexp.MustCompile(`^win_arm64$`)},
 }
 
 // Platforms returns the platforms that a request may name.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // The limits of the cached downloads.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs/environment/internal/pypi"
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // wheelFileName captures the project, the version and the Python, ABI and platform tags.

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -57,9 +58,6 @@ const (
 	MaxSuccessCodes = 64
 	// MaxKeep bounds a job's life, from created to expires.
 	MaxKeep = 30 * 24 * time.Hour
-	// defaultLifetime is the lifetime of a job that states none, unless the grid's maximum is shorter. It outlasts a holiday of
-	// two weeks with its weekends.
-	defaultLifetime = 21 * 24 * time.Hour
 	// MaxProgram bounds a program, in bytes: it is checked and compiled in memory.
 	MaxProgram = 128 << 20
 	// MaxFile bounds each blob of a job, in bytes: no peer takes a larger one. Larger inputs are split.
@@ -73,10 +71,8 @@ const (
 	// really takes is for its admission to say.
 	MaxBlob = 1 << 40
 
-	// minKeep is what keep may be at least: less would expire on the way to the agents.
-	minKeep = time.Minute
-	// page is the unit of WebAssembly memory.
-	page = 64 << 10
+	// Page is the unit of WebAssembly memory.
+	Page = 64 << 10
 	// lastSecond is the end of the year 9999, the last that text forms of a time can show.
 	lastSecond = 253402300799
 )
@@ -96,11 +92,11 @@ func (m *Manifest) check() error {
 
 func (m *Manifest) checkWhat() string {
 	switch {
-	case !validName(m.Name):
-		return "name: expected " + nameRule
+	case !IsValidName(m.Name):
+		return "name: expected " + NameRule
 	case m.Submitter.IsZero():
 		return "submitter: missing"
-	case !validName(m.Runtime):
+	case !IsValidName(m.Runtime):
 		return "runtime: expected a word"
 	case !validTexts(m.Args):
 		return "args: expected UTF-8 text without NUL"
@@ -108,7 +104,7 @@ func (m *Manifest) checkWhat() string {
 		return "combine.args: expected UTF-8 text without NUL"
 	}
 	for _, f := range m.Features {
-		if !validName(f) {
+		if !IsValidName(f) {
 			return "features: expected words"
 		}
 	}
@@ -116,11 +112,11 @@ func (m *Manifest) checkWhat() string {
 }
 
 func (m *Manifest) checkEnv() string {
-	if slices.ContainsFunc(m.Region, func(v EnvVar) bool { return !validEnvName(v.Name) || !validText(v.Value) }) {
+	if slices.ContainsFunc(m.Region, func(v EnvVar) bool { return !IsValidEnvName(v.Name) || !validText(v.Value) }) {
 		return "region: expected names without = and UTF-8 text without NUL"
 	}
 	for i, v := range m.Env {
-		if !validEnvName(v.Name) || !validText(v.Value) {
+		if !IsValidEnvName(v.Name) || !validText(v.Value) {
 			return "env: expected names without = and UTF-8 text without NUL"
 		}
 		if i > 0 && m.Env[i-1].Name >= v.Name {
@@ -158,7 +154,7 @@ func (m *Manifest) checkLimits() string {
 	switch {
 	case m.Quorum < 1 || m.Quorum > MaxQuorum:
 		return "quorum: expected 1 to 16"
-	case m.Memory < page || m.Memory > m.maxMemory() || m.Memory%page != 0:
+	case m.Memory < Page || m.Memory > m.MaxMemory() || m.Memory%Page != 0:
 		return "memory: expected a multiple of 64KiB up to 4GiB, or 4TiB for a native job"
 	case m.MemoryCeiling > MaxNativeMemory:
 		return "memory ceiling: expected at most 4TiB"
@@ -172,7 +168,8 @@ func (m *Manifest) checkLimits() string {
 	return ""
 }
 
-func (m *Manifest) maxMemory() uint64 {
+// MaxMemory returns the highest memory limit that the job's runtime allows.
+func (m *Manifest) MaxMemory() uint64 {
 	if m.IsNative() {
 		return MaxNativeMemory
 	}
@@ -238,10 +235,11 @@ func validBlob(b jobs.Blob, limit int64) bool {
 	return !b.Digest.IsZero() && b.Size >= 0 && b.Size <= limit
 }
 
-const nameRule = "1 to 64 letters from a to z, digits, dots, dashes and underscores, a letter or digit first"
+// NameRule describes the names that IsValidName accepts.
+const NameRule = "1 to 64 letters from a to z, digits, dots, dashes and underscores, a letter or digit first"
 
-// validName keeps names safe in shells, file names, tables and logs.
-func validName(s string) bool {
+// IsValidName reports whether a name is safe in shells, file names, tables and logs.
+func IsValidName(s string) bool {
 	if s == "" || len(s) > MaxName || strings.IndexByte("._-", s[0]) >= 0 {
 		return false
 	}
@@ -269,6 +267,15 @@ func validTexts(texts []string) bool {
 	return true
 }
 
-func validEnvName(s string) bool {
+// IsValidEnvName reports whether a variable may have this name.
+func IsValidEnvName(s string) bool {
 	return s != "" && validText(s) && strings.IndexByte(s, '=') < 0
+}
+
+// CheckSize refuses a file that is larger than a limit, such as MaxFile. Its error is a jobs.Fault.
+func CheckSize(size, limit int64) error {
+	if size <= limit {
+		return nil
+	}
+	return jobs.Fault(fmt.Sprintf("has %d MiB, at most %d are allowed", (size+1<<20-1)>>20, limit>>20), "split it into several input files")
 }

@@ -53,9 +53,9 @@ func Decode(b []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// sizes returns the size of the encoded manifest and the field of a job.yaml that takes most of it. Only
+// Sizes returns the size of the encoded manifest and the field of a job.yaml that takes most of it. Only
 // these can be large.
-func (m *Manifest) sizes() (total int, largest string, most int) {
+func (m *Manifest) Sizes() (total int, largest string, most int) {
 	p := m.toProto()
 	parts := []struct {
 		name string

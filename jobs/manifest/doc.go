@@ -1,7 +1,8 @@
-// Package manifest turns a job.yaml into a checked Spec, a Spec into the canonical Manifest that a
-// submitter signs, and a Manifest into units, bundles and shards.
+// Package manifest defines the signed description of a job, which every peer needs: the Manifest, its list of inputs, the Index of its
+// packed files, and the Table of its units' values. It also divides a job into units, bundles and shards.
 //
-// deploy/docs/job-yaml.md describes the file. Package plan resolves a manifest into the command and files of each unit.
+// It opens no file. Package upload makes a manifest from a job's files, and package plan resolves one into the command and files of
+// each unit. Package record signs manifests.
 //
 // # Adding a field
 //
@@ -11,12 +12,8 @@
 //
 // # Guarantees
 //
-//   - Load reports all problems at once, each with its position and, if possible, a hint. It never panics.
-//   - A job's files must be in its folder. A link may lead elsewhere only if Options allows that folder.
 //   - Equal manifests have equal bytes. A job's ID therefore depends only on its content, its submitter and its creation time.
 //   - Decode checks every bound, because its input is untrusted.
-//   - File.Open detects a file that has changed between the check and the upload.
 //
-// Package record signs manifests, and the caller's ProgramCheck validates WebAssembly modules. A valid manifest may need a newer
-// release; Supported reports whether this one can run it.
+// A valid manifest may need a newer release; Supported reports whether this one can run it.
 package manifest

@@ -13,15 +13,15 @@ const (
 
 	featureRequiredOutputs = "required-outputs"
 	featureImports         = "imports"
-	featureReuse           = "reuse"  // a unit's seed derives from its own command and files
-	featureSubset          = "subset" // see Table.Subset
-	featurePacked          = "packed" // see Index
+	FeatureReuse           = "reuse"  // a unit's seed derives from its own command and files
+	FeatureSubset          = "subset" // see Table.Subset
+	FeaturePacked          = "packed" // see Index
 	featureAvoid           = "avoid"
-	featureConfidential    = "confidential" // see Group
+	FeatureConfidential    = "confidential" // see Group
 	featureCompanions      = "companions"   // see Input.CompanionOf
 	featureRestartFiles    = "restart-files"
 	featureRegion          = "region" // see Manifest.Region and Manifest.Needs
-	featureSharedUnitFiles = "shared-unit-files"
+	FeatureSharedUnitFiles = "shared-unit-files"
 
 	// Only stored jobs name these. An unknown name would make such a job unsupported, and change its seeds.
 	featureRedirect      = "redirect"
@@ -33,7 +33,7 @@ const (
 func (m *Manifest) HasRestartFiles() bool { return slices.Contains(m.Features, featureRestartFiles) }
 
 // SharesUnitFiles reports whether every unit also gets the inputs with RolePerUnit. They keep that role, because the seeds depend on it.
-func (m *Manifest) SharesUnitFiles() bool { return slices.Contains(m.Features, featureSharedUnitFiles) }
+func (m *Manifest) SharesUnitFiles() bool { return slices.Contains(m.Features, FeatureSharedUnitFiles) }
 
 // RoleOf returns the role that an input has for the job's units.
 func (m *Manifest) RoleOf(in Input) Role {
@@ -57,20 +57,20 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureOutputFolders:   slices.Contains(m.Features, featureOutputFolders),
 		featureFolders:         slices.Contains(m.Features, featureFolders),
 		featureImports:         slices.ContainsFunc(inputs, func(in Input) bool { return in.Imported }),
-		featureReuse:           m.Reuses(),
-		featureSubset:          m.IsSubset(),
-		featurePacked:          m.IsPacked(),
+		FeatureReuse:           m.Reuses(),
+		FeatureSubset:          m.IsSubset(),
+		FeaturePacked:          m.IsPacked(),
 		featureAvoid:           len(m.Avoid) > 0,
-		featureConfidential:    m.Group != nil,
+		FeatureConfidential:    m.Group != nil,
 		featureCompanions:      slices.ContainsFunc(inputs, func(in Input) bool { return in.CompanionOf != "" }),
 		featureRestartFiles:    len(m.RestartFiles) > 0,
 		featureRegion:          m.dependsOnRegion(),
-		featureSharedUnitFiles: m.SharesUnitFiles(),
+		FeatureSharedUnitFiles: m.SharesUnitFiles(),
 	}
 }
 
-// nameFeatures sets Features from the fields and input roles that the job uses.
-func (m *Manifest) nameFeatures(inputs []Input) {
+// NameFeatures sets Features from the fields and input roles that the job uses.
+func (m *Manifest) NameFeatures(inputs []Input) {
 	var used []string
 	for name, uses := range m.knownFeatures(inputs) {
 		if uses {

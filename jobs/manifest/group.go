@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"bytes"
-	"path/filepath"
 	"slices"
 
 	"idlegrid/jobs"
@@ -58,7 +57,7 @@ func (m *Manifest) IsEncrypted() bool { return m.Group != nil && len(m.Group.Sub
 
 // CheckSubmittable returns an error for a group's job that is not encrypted.
 func (m *Manifest) CheckSubmittable() error {
-	if (m.Group != nil || slices.Contains(m.Features, featureConfidential)) && !m.IsEncrypted() {
+	if (m.Group != nil || slices.Contains(m.Features, FeatureConfidential)) && !m.IsEncrypted() {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "job %s belongs to a group, but is not encrypted", m.Name), "submit it with a current gridctl")
 	}
 	return nil
@@ -66,8 +65,8 @@ func (m *Manifest) CheckSubmittable() error {
 
 // CheckGroupName returns an error unless a group may have this name.
 func CheckGroupName(name string) error {
-	if !validName(name) {
-		return jobs.Errorf(jobs.Invalid, "group name %q: expected %s", yamlfile.Clip(name), nameRule)
+	if !IsValidName(name) {
+		return jobs.Errorf(jobs.Invalid, "group name %q: expected %s", yamlfile.Clip(name), NameRule)
 	}
 	return nil
 }
@@ -76,10 +75,10 @@ func (m *Manifest) checkGroup() string {
 	g := m.Group
 	switch {
 	case g == nil:
-	case !validName(g.Name):
-		return "group: expected " + nameRule
-	case !slices.Contains(m.Features, featureConfidential): // Older agents would run the job.
-		return "group: the feature " + featureConfidential + " is missing"
+	case !IsValidName(g.Name):
+		return "group: expected " + NameRule
+	case !slices.Contains(m.Features, FeatureConfidential): // Older agents would run the job.
+		return "group: the feature " + FeatureConfidential + " is missing"
 	case len(g.Members) > MaxGroupMachines || !slices.IsSortedFunc(g.Members, MemberID.Compare):
 		return "group: expected at most 500 machines, in ascending order"
 	}
@@ -109,24 +108,4 @@ func (m *Manifest) groupFromProto(p *gridv1.JobGroup) error {
 		m.Group.Members = append(m.Group.Members, MemberID(id))
 	}
 	return nil
-}
-
-// group reads the key "group" of a job.yaml.
-func (l *loader) group(f yamlfile.Field) {
-	if !f.Present() {
-		return
-	}
-	const hint = "gridctl group list shows the groups that you may use"
-	if yamlfile.Describe(f.Node) == "empty" { // It must not make the job public.
-		l.Wrong(f, "is empty, expected a group's name", hint)
-	} else if name, ok := l.Text(f); ok && !validName(name) {
-		l.Wrong(f, "expected a group's name: "+nameRule, hint)
-	} else if ok {
-		l.spec.Job.Group, l.spec.Job.Features = &Group{Name: name}, append(l.spec.Job.Features, featureConfidential)
-	}
-}
-
-// TemporaryFile returns the source of a blob that the caller has written to a file.
-func TemporaryFile(path string, blob jobs.Blob) File {
-	return File{Blob: blob, Path: path, name: filepath.Base(path), from: &fileSource{dir: filepath.Dir(path)}}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"iter"
@@ -20,10 +21,12 @@ import (
 const (
 	// MaxIndex bounds an encoded Index, in bytes.
 	MaxIndex = 256 << 20
+	// PartSize is the size of the parts of a file that is larger than MaxFile.
+	PartSize = 128 << 20
 	// maxIndexEntries leaves room for packages and the unit table.
 	maxIndexEntries = MaxFiles + MaxInputs
 	// maxParts bounds the blobs of a split file.
-	maxParts = MaxSplitFile / splitSize
+	maxParts = MaxSplitFile / PartSize
 	// listField is the number of InputList.inputs. An index is encoded entry by entry, because it may have a million.
 	listField protowire.Number = 1
 )
@@ -41,7 +44,7 @@ const (
 )
 
 // IsPacked reports whether the job's files are listed in an Index.
-func (m *Manifest) IsPacked() bool { return slices.Contains(m.Features, featurePacked) }
+func (m *Manifest) IsPacked() bool { return slices.Contains(m.Features, FeaturePacked) }
 
 // Range is a part of a stored blob.
 type Range struct {
@@ -321,4 +324,55 @@ func SequenceIdentity(inputs iter.Seq[Input], ignored func(Input) bool) (list jo
 		return jobs.Blob{}, nil
 	}
 	return jobs.Blob{Digest: jobs.Digest(hash.Sum(nil)), Size: min(list.Size, MaxInputList)}, nil
+}
+
+// NeedsIndex reports whether a plain input list cannot describe the inputs within its bounds.
+func NeedsIndex(inputs []Input) bool {
+	if len(inputs) > MaxInputs {
+		return true
+	}
+	size := 0
+	for _, in := range inputs {
+		size += proto.Size(in.toProto()) + 1 + binary.MaxVarintLen16
+		if in.Blob.Size > MaxFile && in.IsUserFile() || in.Blob.Size > MaxTable && in.Role == RoleTable {
+			return true
+		}
+	}
+	if size <= MaxInputList {
+		return false
+	}
+	_, err := EncodeInputs(inputs) // The estimate is a little too high.
+	return err != nil
+}
+
+// Location is the place of a packed or split file: its parts, by their positions among the blobs with RoleData, and its offset in the
+// first. It is zero for a file that is a blob of its own.
+type Location struct{ First, Count, Offset uint32 }
+
+// EncodeIndex returns the bytes of the Index of some sorted inputs.
+func EncodeIndex(inputs []Input, locate func(file jobs.Digest) Location) (encoded []byte, err error) {
+	if err := checkEntries(inputs); err != nil {
+		return nil, err
+	}
+	const entryBytes = 56 // about, beside the path
+	size := 0
+	for _, in := range inputs {
+		size += len(in.Path) + entryBytes
+	}
+	encoded = make([]byte, 0, size)
+	for _, in := range inputs {
+		entry, at := in.toProto(), locate(in.Blob.Digest)
+		entry.Offset = at.Offset
+		for part := range at.Count {
+			entry.Parts = append(entry.Parts, at.First+part)
+		}
+		if encoded, err = appendEntry(encoded, entry); err != nil {
+			return nil, err
+		}
+	}
+	if len(encoded) > MaxIndex {
+		return nil, jobs.Fault(fmt.Sprintf("the list of the job's files takes more than the limit of %d MiB", MaxIndex>>20),
+			"split the job, or shorten the files' paths")
+	}
+	return encoded, nil
 }

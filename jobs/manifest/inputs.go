@@ -2,11 +2,13 @@ package manifest
 
 import (
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/bmatcuk/doublestar/v4"
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
@@ -37,6 +39,12 @@ const (
 	RoleData    = Role(gridv1.InputRole_INPUT_ROLE_DATA)     // a blob that holds files of the Index
 )
 
+// The paths of the blobs with RoleData start with one of these. They sort in the order of packing.
+const (
+	SharedDataFolder  = ".grid/data/shared/"
+	PerUnitDataFolder = ".grid/data/units/"
+)
+
 // PackageFolder returns the prefix of the paths of a platform's packages. They sort in link order.
 func PackageFolder(platform string) string { return ".grid/packages/" + platform + "/" }
 
@@ -55,14 +63,14 @@ type Input struct {
 }
 
 // Stem returns the input's path without its last extension.
-func (in Input) Stem() string { return withoutExtension(in.Path) }
+func (in Input) Stem() string { return WithoutExtension(in.Path) }
 
 // IsUserFile reports whether the entry is a file from the job's folder.
 func (in Input) IsUserFile() bool { return in.Role == RoleShared || in.Role == RolePerUnit }
 
 // IsPerUnit reports whether the entry is a file that only some units need, or a blob that holds only such files.
 func (in Input) IsPerUnit() bool {
-	return in.Role == RolePerUnit || in.Role == RoleData && strings.HasPrefix(in.Path, perUnitDataFolder)
+	return in.Role == RolePerUnit || in.Role == RoleData && strings.HasPrefix(in.Path, PerUnitDataFolder)
 }
 
 // EncodeInputs returns the canonical bytes of a list of inputs, in any order. It refuses what DecodeInputs
@@ -180,4 +188,15 @@ func tooManyInputs(n int) error {
 func IsValidPath(p string) bool {
 	return len(p) <= MaxPath && p != "." && fs.ValidPath(p) && utf8.ValidString(p) &&
 		!strings.ContainsRune(p, '\\') && strings.IndexFunc(p, unicode.IsControl) < 0
+}
+
+// WithoutExtension returns a path without its last extension. A leading dot does not start an extension.
+func WithoutExtension(name string) string {
+	return strings.TrimSuffix(name, path.Ext(strings.TrimLeft(path.Base(name), ".")))
+}
+
+// EntryMatches reports whether an entry of outputs, required_outputs or restart_files names a file. An entry that is not a glob may
+// also name one of the file's folders.
+func EntryMatches(entry, name string) bool {
+	return doublestar.MatchUnvalidated(entry, name) || entry == "." || name == entry || strings.HasPrefix(name, entry+"/")
 }

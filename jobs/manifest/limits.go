@@ -6,14 +6,6 @@ import (
 	"idlegrid/jobs"
 )
 
-// The limits of a job.yaml that states none.
-const (
-	defaultWasmMemory   = 256 << 20
-	defaultNativeMemory = 1 << 30
-	// defaultMemoryCeiling is the maximum of a grid whose operator has not changed it.
-	defaultMemoryCeiling = 64 << 30
-)
-
 // MemoryGrows reports whether Memory is only a unit's first limit. A unit that exceeds it runs again with more.
 func (m *Manifest) MemoryGrows() bool { return m.IsNative() && m.MemoryCeiling > m.Memory }
 

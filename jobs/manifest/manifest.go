@@ -19,6 +19,9 @@ const (
 	RuntimeNative = "native"
 )
 
+// WindowsPlatform is the only Windows platform with a native runtime.
+const WindowsPlatform = "win-64"
+
 // Manifest describes a job. Its encoded bytes are what the submitter signs and their hash is the job's ID,
 // so it never changes once it was built.
 type Manifest struct {

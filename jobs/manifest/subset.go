@@ -11,39 +11,14 @@ import (
 const MaxReusedUnits = 1_000_000
 
 // Reuses reports whether the job was written with "reuse: true".
-func (m *Manifest) Reuses() bool { return slices.Contains(m.Features, featureReuse) }
+func (m *Manifest) Reuses() bool { return slices.Contains(m.Features, FeatureReuse) }
 
 // IsSubset reports whether the job runs only the units in Table.Subset, because the submitter has the results of the others.
-func (m *Manifest) IsSubset() bool { return slices.Contains(m.Features, featureSubset) }
+func (m *Manifest) IsSubset() bool { return slices.Contains(m.Features, FeatureSubset) }
 
-// Subset returns a job that runs some units of b, which must reuse results. units are in ascending order. Of the per-unit inputs
-// it keeps only those whose paths are in needed. It has no values or file names of other units.
-func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
-	m := b.Manifest
-	if !m.Reuses() || m.IsSubset() || len(units) == 0 || units[len(units)-1] >= m.Units {
-		return nil, jobs.Errorf(jobs.Invalid, "job %s: a subset needs reuse, and at least one of the job's units", m.Name)
-	}
-	table, err := b.table()
-	if err != nil {
-		return nil, err
-	}
-	encoded, err := table.only(units, m.First).Encode()
-	if err != nil {
-		return nil, err
-	}
-	subset := b.derive(slices.DeleteFunc(slices.Clone(b.Inputs), func(in Input) bool {
-		return in.Role == RoleTable || in.Role == RolePerUnit && !needed[in.Path]
-	}))
-	subset.addTable(encoded)
-	changed := subset.build.Manifest
-	changed.Bundle = uint32(ceilDiv(uint64(m.Bundle)*uint64(len(units)), m.Units))
-	changed.Units, changed.Features = uint64(len(units)), append(changed.Features, featureSubset)
-	return subset.finish(false)
-}
-
-// only returns the table of a subset. The other units may have run in a confidential job, so their values are empty and their groups
+// Only returns the table of a subset. The other units may have run in a confidential job, so their values are empty and their groups
 // are left out. Every value keeps its position, from which agents derive a unit's number.
-func (t *Table) only(units []uint64, first uint64) *Table {
+func (t *Table) Only(units []uint64, first uint64) *Table {
 	kept := &Table{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Groups: map[string][]string{}, Subset: units}
 	for _, c := range t.Columns {
 		kept.Columns = append(kept.Columns, Column{Name: c.Name, Values: make([]string, len(c.Values))})
@@ -61,19 +36,6 @@ func (t *Table) only(units []uint64, first uint64) *Table {
 		}
 	}
 	return kept
-}
-
-// table returns a copy of the job's unit table, or an empty one.
-func (b *Build) table() (*Table, error) {
-	i := slices.IndexFunc(b.Inputs, func(in Input) bool { return in.Role == RoleTable })
-	if i < 0 {
-		return &Table{}, nil
-	}
-	data, err := b.ReadBlob(b.Inputs[i].Blob)
-	if err != nil {
-		return nil, err
-	}
-	return DecodeTable(data)
 }
 
 // skipsOf encodes ascending numbers as the gaps between them, most of which take one byte.

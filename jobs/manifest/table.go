@@ -27,8 +27,6 @@ const (
 	MaxColumns = 256
 	// MaxValue bounds one value, in bytes: values travel in command lines and environment variables.
 	MaxValue = 32 << 10
-	// maxTableUnits bounds the units that the loader expands, one by one, to check their files.
-	maxTableUnits = 4_000_000
 	// maxCommand bounds the expanded arguments and variables of a unit, in bytes.
 	maxCommand = 1 << 20
 )
@@ -62,7 +60,7 @@ type Column struct {
 // Variable returns the name of the environment variable that has the column's value.
 func (c Column) Variable() string {
 	return "GRID_PARAM_" + strings.Map(func(r rune) rune {
-		if r < 0x80 && !isAlphanumeric(r) {
+		if r < 0x80 && !IsAlphanumeric(r) {
 			return '_'
 		}
 		return r
@@ -115,7 +113,7 @@ func (t *Table) Values(first, unit uint64) Values {
 	for i, value := range t.Row(unit) {
 		v[t.Columns[i].Name] = value
 	}
-	v[unitPlaceholder] = strconv.FormatUint(first+unit, 10)
+	v[UnitPlaceholder] = strconv.FormatUint(first+unit, 10)
 	return v
 }
 
@@ -143,7 +141,7 @@ func (t *Table) group(name string) (paths []string, ok bool) {
 
 // Check verifies that the table has every placeholder that the job uses, and that no expansion is excessively long.
 func (t *Table) Check(m *Manifest) error {
-	longest, size := map[string]int{unitPlaceholder: 0}, 0
+	longest, size := map[string]int{UnitPlaceholder: 0}, 0
 	for _, c := range t.Columns {
 		longest[c.Name] = len(slices.MaxFunc(c.Values, func(a, b string) int { return len(a) - len(b) }))
 		size += longest[c.Name]
@@ -169,9 +167,10 @@ func (t *Table) Check(m *Manifest) error {
 }
 
 // Encode returns the table's canonical bytes. It refuses a table that DecodeTable would refuse.
-func (t *Table) Encode() ([]byte, error) { return t.encode(MaxPackedTable) }
+func (t *Table) Encode() ([]byte, error) { return t.EncodeWithin(MaxPackedTable) }
 
-func (t *Table) encode(limit int) ([]byte, error) {
+// EncodeWithin is Encode with a lower limit of bytes.
+func (t *Table) EncodeWithin(limit int) ([]byte, error) {
 	if err := t.check(); err != nil {
 		return nil, err
 	}
@@ -253,14 +252,6 @@ func splitTable(b []byte) (p *gridv1.UnitTable, groups map[string][]byte, err er
 	return p, groups, nil
 }
 
-// tableLimit returns the bytes that the table of a job with so many files may take.
-func tableLimit(files int) int {
-	if files > MaxInputs {
-		return MaxPackedTable
-	}
-	return MaxTable
-}
-
 func checkTableSize(size, limit int) error {
 	if size > limit {
 		return jobs.Errorf(jobs.Invalid, "the units' values take more than the limit of %d MiB", limit>>20)
@@ -283,3 +274,6 @@ func (t *Table) check() error {
 	}
 	return t.checkSubset()
 }
+
+// IsAlphanumeric reports whether a character is an ASCII letter or digit.
+func IsAlphanumeric(r rune) bool { return 'a' <= r|0x20 && r|0x20 <= 'z' || '0' <= r && r <= '9' }

@@ -8,8 +8,8 @@ import (
 	"idlegrid/jobs/yamlfile"
 )
 
-// unitPlaceholder is the placeholder that every job has.
-const unitPlaceholder = "unit"
+// UnitPlaceholder is the placeholder that every job has.
+const UnitPlaceholder = "unit"
 
 // Values maps the names of placeholders to their values in one unit.
 type Values map[string]string
@@ -22,6 +22,12 @@ func (v Values) Expand(text string) string {
 		return text
 	}
 	return expanded
+}
+
+// Check reports why Expand cannot expand a template. Its error reads as the rest of a sentence about the text.
+func (v Values) Check(text string) error {
+	_, err := expand(text, v.lookup)
+	return err
 }
 
 func (v Values) lookup(name string) (string, bool) {
@@ -40,9 +46,9 @@ func (v Values) Command(m *Manifest) (args []string, env []EnvVar) {
 	return args, env
 }
 
-// placeholders returns the names that a template uses, up to its first syntax error.
-func placeholders(text string) (names []string) {
-	_, _ = expand(text, func(name string) (string, bool) { // The loader reports syntax errors in checkTemplates.
+// Placeholders returns the names that a template uses, up to its first syntax error.
+func Placeholders(text string) (names []string) {
+	_, _ = expand(text, func(name string) (string, bool) { // Values.Check reports syntax errors.
 		names = append(names, name)
 		return "", true
 	})

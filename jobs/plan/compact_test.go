@@ -2,11 +2,12 @@ package plan_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"path"
 	"reflect"
 	"runtime"
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -15,10 +16,12 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/testenv"
+	"idlegrid/jobs/upload"
+	"idlegrid/jobs/upload/uploadtest"
 )
 
 // manyFiles returns a job over folders of 100 files, of which some have equal content.
-func manyFiles(t *testing.T, folders int, keys string) *manifest.Spec {
+func manyFiles(t *testing.T, folders int, change func(*upload.Recipe)) *upload.Recipe {
 	t.Helper()
 	dir, tree := t.TempDir(), fstest.MapFS{"shared.txt": {Data: []byte("shared")}, "data/site-0000/reading-0000000.pgw": {}}
 	for n := range 100 * folders {
@@ -26,12 +29,24 @@ func manyFiles(t *testing.T, folders int, keys string) *manifest.Spec {
 	}
 	check(t, os.CopyFS(dir, tree))
 	t.Chdir(dir)
-	spec, err := manifest.Options{}.Read(strings.NewReader("name: j\ncommand: e\ninputs: shared.txt\n"+keys), "job.yaml", ".")
-	check(t, err)
-	return spec
+	r := uploadtest.AddUnitFiles(uploadtest.Recipe(".", "shared.txt"), "data/*/*.png")
+	change(r)
+	const companion = "data/site-0000/reading-0000000.pgw"
+	r.UnitInputs = append([]string{companion}, r.UnitInputs...)
+	r.Implicit, r.CompanionOf = map[string]bool{companion: true}, map[string]string{companion: manifest.WithoutExtension(companion)}
+	return r
 }
 
-func packedBuild(t *testing.T, spec *manifest.Spec) *manifest.Build {
+// byFolder gives each unit a whole folder.
+func byFolder(r *upload.Recipe) {
+	r.Table.Groups = map[string][]string{}
+	for _, name := range r.UnitInputs {
+		r.Table.Groups[path.Dir(name)] = append(r.Table.Groups[path.Dir(name)], name)
+	}
+	r.Table.Columns[0].Values, r.Job.Units = slices.Sorted(maps.Keys(r.Table.Groups)), uint64(len(r.Table.Groups))
+}
+
+func packedBuild(t *testing.T, spec *upload.Recipe) *upload.Build {
 	t.Helper()
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	check(t, err)
@@ -41,8 +56,12 @@ func packedBuild(t *testing.T, spec *manifest.Spec) *manifest.Build {
 }
 
 func TestCompactPlanHasTheSameUnits(t *testing.T) {
-	for _, keys := range []string{"units: {folders: data/*}", "units: {files: data/*/*.png}\nstdin: ${file}", "units: {files: data/*/*.png}\nreuse: true"} {
-		spec := manyFiles(t, 2, keys)
+	for name, change := range map[string]func(*upload.Recipe){
+		"folders": byFolder,
+		"stdin":   func(r *upload.Recipe) { r.Table.Stdin = "${file}" },
+		"reuse":   func(r *upload.Recipe) { withReuse(&r.Job) },
+	} {
+		spec := manyFiles(t, 2, change)
 		plain, err := spec.Build(jobs.KeyID{1}, time.Now())
 		check(t, err)
 		want, err := plan.Open(plain.Manifest, plain.ReadBlob)
@@ -51,11 +70,11 @@ func TestCompactPlanHasTheSameUnits(t *testing.T) {
 		got, err := plan.OpenCompact(packed.Manifest, packed.ViewBlob)
 		check(t, err)
 		if got.Inputs != nil || got.Identity != want.Identity || !slices.Equal(slices.Collect(got.AllInputs()), want.Inputs) || !slices.Equal(got.Shared(), want.Shared()) {
-			t.Errorf("%s: the inputs or the identity differ", keys)
+			t.Errorf("%s: the inputs or the identity differ", name)
 		}
 		for n := range plain.Manifest.Units {
 			if got, want := unit(t, got, n), unit(t, want, n); !reflect.DeepEqual(got, want) {
-				t.Fatalf("%s: unit %d is %+v, want %+v", keys, n, got, want)
+				t.Fatalf("%s: unit %d is %+v, want %+v", name, n, got, want)
 			}
 		}
 	}
@@ -69,7 +88,7 @@ func TestEachFileTakesLittleMemory(t *testing.T) {
 			t.Errorf("want at most %d", maxBytesPerFile)
 		}
 	}
-	spec := manyFiles(t, folders, "units: {folders: data/*}")
+	spec := manyFiles(t, folders, byFolder)
 	before := testenv.LiveHeap()
 	build := packedBuild(t, spec)
 	expect("a build", before, 380)

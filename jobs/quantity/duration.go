@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 const day = 24 * time.Hour

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // numberPattern is bounded so that no input makes the arithmetic slow.

@@ -3,7 +3,7 @@ package quantity
 import (
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"idlegrid/agent/stage"
-	"idlegrid/jobs/environment"
+	"idlegrid/jobs"
 	"idlegrid/jobs/plan"
 )
 
@@ -14,7 +14,7 @@ var errNoPackages = errors.New("jobs with packages cannot run on this machine")
 
 // loadPlan fetches a job's shared files, unless the job has packages that would not work here.
 func (w *Worker) loadPlan(ctx context.Context, environments stage.Environments, p *plan.Plan, fetch stage.Fetch) (*stage.Job, error) {
-	if p.Manifest.IsNative() && len(p.Packages(environment.Platform())) > 0 {
+	if p.Manifest.IsNative() && len(p.Packages(jobs.Platform())) > 0 {
 		if err := w.checkPackages(); err != nil {
 			return nil, err
 		}

@@ -8,9 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer"
@@ -18,8 +16,8 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload/uploadtest"
 )
 
 // rangeHolder is another agent that has a job's packs. Its first attempt at each range has wrong bytes, and one too many.
@@ -52,12 +50,10 @@ func packedJob(a *workertest.Agent, dir string) (*manifest.Manifest, map[jobs.Di
 		name := filepath.Join(dir, "site", fmt.Sprintf("%03d.csv", i))
 		a.Must(os.WriteFile(name, packedContent(name), 0o600))
 	}
-	text := fmt.Sprintf("{name: j, command: [env], platforms: [%s], units: {folders: '*'}}", environment.Platform())
-	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", dir)
-	a.Must(err)
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	a.Must(err)
-	build, err = build.Pack()
+	r := uploadtest.AddUnitFiles(uploadtest.Recipe(dir, ""), "site/*")
+	r.Table.Columns[0].Values, r.Table.Groups = []string{"site"}, map[string][]string{"site": r.UnitInputs}
+	r.Job.Units, r.Job.Platforms = 1, []string{jobs.Platform()}
+	build, err := uploadtest.Build(r).Pack()
 	a.Must(err)
 	files := map[jobs.Digest][]byte{}
 	for _, f := range build.Files {

@@ -233,7 +233,7 @@ func (s *Service) named(m *manifest.Manifest, listed bool) (map[jobs.Blob]string
 func (s *Service) fits(all map[jobs.Blob]string) error {
 	total := int64(0)
 	for b, name := range all {
-		if err := manifest.CheckFile(b.Size); err != nil {
+		if err := manifest.CheckSize(b.Size, manifest.MaxFile); err != nil {
 			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s %w", name, err), "%s", jobs.HintOf(err))
 		}
 		total += b.Size

@@ -5,10 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -25,7 +25,7 @@ func TestWebUIListsPackedFilesUnlessTheIndexIsLarge(t *testing.T) {
 		for i := range files {
 			check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%0200d", i)), fmt.Append(nil, i), 0o600))
 		}
-		spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '0*'}}"), "job.yaml", dir)
+		spec, err := jobfiletest.Read("{name: j, command: [env], platforms: [linux-64], units: {files: '0*'}}", dir)
 		check(err)
 		build, err := spec.Build(jobs.KeyID{1}, time.Now())
 		check(err)

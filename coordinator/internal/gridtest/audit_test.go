@@ -21,6 +21,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -243,7 +244,7 @@ func TestSizeCheckOfAJobWithoutFilesIsNoRefusal(t *testing.T) {
 			if _, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{}); jobs.KindOf(err) != jobs.Invalid {
 				t.Errorf("an empty request: %v", err)
 			}
-			_, err = c.CheckSize(ctx, &manifest.Spec{})
+			_, err = c.CheckSize(ctx, &upload.Recipe{})
 			return err
 		})
 		if events := audited(g, audit.Filter{Kinds: []audit.Kind{audit.Refused}}); len(events) > 0 {

@@ -21,10 +21,11 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
+	"idlegrid/jobs/upload"
 )
 
 // submitAndCollect does what gridctl parallel does with a job of one unit.
-func submitAndCollect(ctx context.Context, login gridclient.Options, m *manifest.Manifest, program manifest.File) (err error) {
+func submitAndCollect(ctx context.Context, login gridclient.Options, m *manifest.Manifest, program upload.File) (err error) {
 	payload, err := m.Encode()
 	if err != nil {
 		return err

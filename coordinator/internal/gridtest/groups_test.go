@@ -24,6 +24,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -76,7 +77,7 @@ func submitToGroup(g *gridtest.Grid, units uint64, change ...func(*manifest.Mani
 		if err != nil {
 			return err
 		}
-		s, err := c.ForSubmission(ctx, &manifest.Build{Manifest: m, Payload: payload, Files: []manifest.File{program}}, group)
+		s, err := c.ForSubmission(ctx, &upload.Build{Manifest: m, Payload: payload, Files: []upload.File{program}}, group)
 		if err == nil {
 			_, err = c.Submit(ctx, s.Payload, gridclient.SourcesOf(s.Build), gridclient.SubmitOptions{})
 			j = g.User.Submitted(s.ID(), m)

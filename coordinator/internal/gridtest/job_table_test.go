@@ -21,6 +21,7 @@ import (
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
+	"idlegrid/jobs/upload"
 )
 
 // limitKeepToAWeek follows the runbook of IdlegridJobTableFilling.
@@ -47,7 +48,7 @@ func submitWithKeys(g *gridtest.Grid, keys string) (p *plan.Plan, warnings strin
 		var s *userjob.Submitted
 		s, refusal = userjob.Submit(ctx, c, file, userjob.SubmitOptions{
 			Notify: notice.AsText(func(text string) { warnings += text }),
-			Select: func(*manifest.Build) (all *userjob.Selection, _ error) { return all, nil },
+			Select: func(*upload.Build) (all *userjob.Selection, _ error) { return all, nil },
 		})
 		if refusal == nil {
 			p, err = plan.Open(s.Job.Manifest(), s.Build.ReadBlob)

@@ -8,7 +8,7 @@ import (
 
 	"idlegrid/agent"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/jobs/environment"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
 )
@@ -25,7 +25,7 @@ func allowNative(g *gridtest.Grid, selfTest func() error) {
 
 func nativeJob(cores uint32, memory uint64) func(*manifest.Manifest) {
 	return func(m *manifest.Manifest) {
-		m.Runtime, m.Platforms = manifest.RuntimeNative, []string{environment.Platform()}
+		m.Runtime, m.Platforms = manifest.RuntimeNative, []string{jobs.Platform()}
 		m.Cores, m.Memory = cores, memory
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -34,7 +33,7 @@ func TestFailedPackageCheckStopsOnlyJobsWithPackages(t *testing.T) {
 		}
 		g.Submit(2, nativeJob(0, 64<<20)).Await(time.Minute)
 		list, err := manifest.EncodeInputs([]manifest.Input{{
-			Path: manifest.PackageFolder(environment.Platform()) + "00000/a.conda", Role: manifest.RolePackage, Blob: g.User.AddFile([]byte("a")),
+			Path: manifest.PackageFolder(jobs.Platform()) + "00000/a.conda", Role: manifest.RolePackage, Blob: g.User.AddFile([]byte("a")),
 		}})
 		if err != nil {
 			t.Fatal(err)
@@ -59,7 +58,7 @@ func TestFailedPackageCheckStopsOnlyJobsWithPackages(t *testing.T) {
 			t.Errorf("%d units succeeded", j.Accepted())
 		}
 		time.Sleep(peer.CheckInEvery)
-		expectTested(environment.Platform())
+		expectTested(jobs.Platform())
 	})
 }
 

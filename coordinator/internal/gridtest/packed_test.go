@@ -6,17 +6,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
 
 // buildPacked returns a job with one file of the given size for each unit.
-func buildPacked(t *testing.T, files, size int) *manifest.Build {
+func buildPacked(t *testing.T, files, size int) *upload.Build {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -28,7 +29,7 @@ func buildPacked(t *testing.T, files, size int) *manifest.Build {
 	for i := range files {
 		check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%03d.csv", i)), bytes.Repeat([]byte{byte(i)}, size), 0o600))
 	}
-	spec, err := manifest.Options{}.Read(strings.NewReader("{name: j, command: [env], platforms: [linux-64], units: {files: '*.csv'}}"), "job.yaml", dir)
+	spec, err := jobfiletest.Read("{name: j, command: [env], platforms: [linux-64], units: {files: '*.csv'}}", dir)
 	check(err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	check(err)
@@ -40,7 +41,7 @@ func buildPacked(t *testing.T, files, size int) *manifest.Build {
 func TestAgentsFetchOnlyTheRangesOfTheirUnits(t *testing.T) {
 	const files, size = 96, 32 << 10
 	build := buildPacked(t, files, size)
-	pack := slices.MaxFunc(build.Files, func(a, b manifest.File) int { return int(a.Blob.Size - b.Blob.Size) }).Blob
+	pack := slices.MaxFunc(build.Files, func(a, b upload.File) int { return int(a.Blob.Size - b.Blob.Size) }).Blob
 	gridtest.Run(t, 8, func(g *gridtest.Grid) {
 		for _, f := range build.Files {
 			data, err := build.ReadBlob(f.Blob)

@@ -13,7 +13,6 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -185,7 +184,7 @@ func TestWhy(t *testing.T) {
 	}{
 		"none":       {nothing, plain},
 		"platform":   {nothing, native("other")},
-		"native_off": {nothing, native(environment.Platform())},
+		"native_off": {nothing, native(jobs.Platform())},
 		"command":    {failPrepare(executor.ErrNoCommand), plain},
 		"scripts":    {failPrepare(executor.ErrNoScripts), plain},
 		"disk":       {failPrepare(jobs.Errorf(jobs.Exhausted, "no room")), plain},

@@ -27,6 +27,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload"
 )
 
 // callTimeout bounds what a user asks of one peer.
@@ -87,11 +88,11 @@ func (u *User) SubmitProgram(program []byte, units uint64, change ...func(*manif
 }
 
 // NewManifest returns the manifest that Submit would submit and the file of its program, for a test that submits them itself.
-func (u *User) NewManifest(units uint64, change ...func(*manifest.Manifest)) (*manifest.Manifest, manifest.File) {
+func (u *User) NewManifest(units uint64, change ...func(*manifest.Manifest)) (*manifest.Manifest, upload.File) {
 	u.grid.jobs++
 	program, path := fmt.Appendf(nil, "program %d", u.grid.jobs), filepath.Join(u.grid.T.TempDir(), "program")
 	u.grid.must(os.WriteFile(path, program, 0o600))
-	return u.manifestOf(program, units, change), manifest.TemporaryFile(path, blobOf(program))
+	return u.manifestOf(program, units, change), upload.LocalFile(path, blobOf(program))
 }
 
 // Submitted returns the job with an ID. For a confidential job, m is its real manifest.

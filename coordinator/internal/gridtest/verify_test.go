@@ -19,7 +19,6 @@ import (
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
@@ -217,7 +216,7 @@ func TestVerifyRetriedNativeJob(t *testing.T) {
 			return gridtest.Result{Takes: time.Duration(1+u.Number%2*20) * time.Second, Outcome: record.Outcome{Stdout: fmt.Append(nil, u.Number)}}
 		})
 		j := finished(g.Submit(12, nativeJob(0, 64<<20), func(m *manifest.Manifest) {
-			m.Timeout, m.Platforms = 10*time.Second, []string{environment.Platform(), "another"}
+			m.Timeout, m.Platforms = 10*time.Second, []string{jobs.Platform(), "another"}
 		}))
 		if r := verified(g, j, userjob.VerifyOptions{Percent: 100}, verify.Verified); r.Confirmed != 6 {
 			t.Errorf("before the retry: %+v", r)

@@ -29,7 +29,7 @@ func TestImportRules(t *testing.T) {
 		"verify":       append([]string{"gridclient"}, upper...),
 		"local":        append([]string{"gridclient"}, upper...),
 		"warnings":     append([]string{"gridclient", "draft"}, upper...),
-		"offer":        append([]string{"gridclient", "draft"}, upper...),
+		"draft/offer":  append([]string{"gridclient"}, upper...),
 		"draft":        append([]string{"gridclient"}, upper...),
 	}
 	for _, name := range commandPackages(t) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 

@@ -127,7 +127,7 @@ with tempfile.TemporaryDirectory() as folder, multiprocessing.Pool(1) as pool:
 // TestPython needs micromamba and access to conda-forge.
 func TestPython(t *testing.T) {
 	testenv.Nightly(t)
-	request := environment.Request{Packages: []string{"python=3.13"}, Platforms: []string{environment.Platform()}}
+	request := environment.Request{Packages: []string{"python=3.13"}, Platforms: []string{jobs.Platform()}}
 	sets, err := environment.Resolve(t.Context(), request, environment.Options{Download: true, Notify: func(n notice.Notice) { t.Log(n.Text) }})
 	must(t, err)
 	prog := &executor.Program{Runtime: executor.RuntimeNative, Memory: 1 << 30, Digest: jobs.Digest{1}}

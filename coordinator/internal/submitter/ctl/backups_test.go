@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/jobs/manifest"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 )
 
 // backupsOf returns the folder that a command has named for the old versions of files.
@@ -51,7 +51,7 @@ func TestOneLineKeepsNotesInItsTemporaryFolder(t *testing.T) {
 		d.interrupt(oneLine(""))
 		d.write("r1002.txt", "mine")
 		d.expect(exitError, "gridctl resume")
-		folders, err := filepath.Glob(manifest.TemporaryResultsPrefix + "*")
+		folders, err := filepath.Glob(folders.TemporaryResultsPrefix + "*")
 		if err != nil || len(folders) != 1 {
 			d.t.Fatalf("the results folders are %q: %v", folders, err)
 		}

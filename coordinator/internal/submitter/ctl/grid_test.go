@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestSubmitGoesWrong changes an input after it was hashed and before it is uploaded. Then a job is admitted of which this
@@ -26,10 +27,10 @@ func TestSubmitGoesWrong(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("program.wasm", "not looked at")
+	write("program.wasm", jobfiletest.Module(""))
 	write("input.txt", "as it was")
 	write("job.yaml", "name: changed\nkeep: 1d\ntimeout: 10m\nprogram: program.wasm\ninputs: [input.txt]\nunits: {count: 1}\n")
-	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
+	spec, err := jobfiletest.Read(string(testenv.Must(os.ReadFile(filepath.Join(dir, "job.yaml")))), dir)
 	if err != nil {
 		t.Fatal(err)
 	}

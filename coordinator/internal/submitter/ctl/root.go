@@ -22,7 +22,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/runlocal"
 	"idlegrid/coordinator/internal/submitter/ctl/submit"
 	"idlegrid/coordinator/internal/submitter/ctl/watch"
-	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/draft/parallel"
 	"idlegrid/jobs"
 )
 

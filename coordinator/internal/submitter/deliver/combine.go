@@ -11,8 +11,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // Combiner runs a combine step on a results folder. If the step itself fails, it returns both its output and an error.
@@ -26,7 +26,7 @@ type Combined struct {
 }
 
 // CombineLocal returns the combine step of a job whose files are on this machine, or nil if it has none.
-func CombineLocal(build *manifest.Build, p *plan.Plan) Combiner {
+func CombineLocal(build *upload.Build, p *plan.Plan) Combiner {
 	if build.Manifest.Combine == nil {
 		return nil
 	}

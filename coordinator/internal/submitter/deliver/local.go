@@ -14,11 +14,12 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
 
 // Cached is the source for a submission in which no unit has to run.
 type Cached struct {
-	Build     *manifest.Build
+	Build     *upload.Build
 	Selection *job.Selection
 }
 

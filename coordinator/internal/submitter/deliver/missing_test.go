@@ -15,7 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
-	"idlegrid/jobs/environment"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -35,7 +35,7 @@ func (p *project) submitNative(units uint64, work gridtest.Work) *job.Job {
 	p.options = deliver.Options{Dir: p.path("out"), Wait: true}
 	p.Work(work)
 	submitted := p.Submit(units, func(m *manifest.Manifest) {
-		m.Runtime, m.Platforms = manifest.RuntimeNative, []string{environment.Platform()}
+		m.Runtime, m.Platforms = manifest.RuntimeNative, []string{jobs.Platform()}
 	})
 	j, err := job.Open(p.T.Context(), p.client, submitted.ID.String(), job.Options{})
 	p.must(err)

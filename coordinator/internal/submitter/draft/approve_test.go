@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/risk"
@@ -210,7 +211,7 @@ func wheelOf(t *testing.T, name string, files map[string]string) pythonenv.Wheel
 
 func TestFilesOfCopiedPackages(t *testing.T) {
 	inFolderWith(t, nil)
-	line := &Line{PackagesDir: "p", Definition: manifest.Definition{Name: "j", Command: []string{"true"}}}
+	line := &Line{PackagesDir: "p", Definition: jobfile.Definition{Name: "j", Command: []string{"true"}}}
 	line.Definition.Units.Parameters = []manifest.Column{{Name: "arg", Values: []string{"1"}}}
 	built := wheelOf(t, "built.whl", map[string]string{"a/__init__.py": "", "a/db.py": "PASSWORD = 'x'", "a/rates.csv": ""})
 	editable := wheelOf(t, "draft.whl", map[string]string{"b/__init__.py": "", "b/patients.csv": ""})

@@ -8,14 +8,15 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
-	"idlegrid/jobs/calls"
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
 
 // Contents describes the entries that are sent with a build of the job, which may be a subset. If it is nil, all units count.
-func (d *Draft) Contents(build *manifest.Build) sent.Job {
+func (d *Draft) Contents(build *upload.Build) sent.Job {
 	entries := d.Entries
 	if build != nil && build.Manifest.Units != d.Spec.Job.Units {
 		entries = d.sentEntries(build)
@@ -43,12 +44,12 @@ func (d *Draft) Contents(build *manifest.Build) sent.Job {
 }
 
 // languagesOf returns the languages of the scripts that a job runs or imports, by path.
-func languagesOf(job *manifest.Spec) map[string]calls.Language {
+func languagesOf(job *jobfile.Spec) map[string]calls.Language {
 	languages := map[string]calls.Language{}
 	for _, name := range job.Imports {
 		languages[name] = calls.Other
 	}
-	for _, c := range job.Followed().Calls {
+	for _, c := range job.Followed.Calls {
 		languages[c.Script] = c.Language
 		if c.Program == "source" || c.Program == "." { // Package calls does not treat an activation script as shell code.
 			languages[c.Script] = calls.Shell
@@ -57,7 +58,7 @@ func languagesOf(job *manifest.Spec) map[string]calls.Language {
 	return languages
 }
 
-func commandAndValues(job *manifest.Spec) []string {
+func commandAndValues(job *jobfile.Spec) []string {
 	texts := slices.Clone(job.Job.Args)
 	if job.Job.Combine != nil {
 		texts = append(texts, job.Job.Combine.Args...)

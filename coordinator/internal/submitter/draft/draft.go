@@ -1,19 +1,17 @@
 package draft
 
 import (
-	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
 // Draft is a job that is ready to be built.
 type Draft struct {
-	Spec    *manifest.Spec
-	Support map[string]executor.Support // by WebAssembly program
+	Spec *jobfile.Spec
 	// Entries has the files, folders and variables that are sent, each kind sorted by path, and then those that are not sent.
 	Entries []Entry
 	// Review compares the units' results with the job's folder. It is nil with Options.SkipUnsent.

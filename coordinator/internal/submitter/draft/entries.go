@@ -3,20 +3,17 @@ package draft
 import (
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unique"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/draft/winpath"
-	"idlegrid/jobs/calls"
-	"idlegrid/jobs/folders"
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
-
-// onePlaceholder matches the value of a variable that only passes on a unit's parameter.
-var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 
 // listEntries sets Entries and, with the unsent ones, Review.
 func (d *Draft) listEntries(withUnsent bool) error {
@@ -33,8 +30,8 @@ func (d *Draft) listEntries(withUnsent bool) error {
 	return err
 }
 
-// sentEntries lists the files, folders and variables that are sent with a build of the job; see manifest.Spec.Sources.
-func (d *Draft) sentEntries(build *manifest.Build) []Entry {
+// sentEntries lists the files, folders and variables that are sent with a build of the job; see jobfile.Spec.Sources.
+func (d *Draft) sentEntries(build *upload.Build) []Entry {
 	entries := d.fileEntries(build)
 	hasFiles := map[string]bool{}
 	for _, e := range entries {
@@ -50,14 +47,14 @@ func (d *Draft) sentEntries(build *manifest.Build) []Entry {
 		if function, isFunction := strings.CutPrefix(v.Name, calls.FunctionPrefix); isFunction {
 			e.Path, e.Reason, e.Origin = strings.TrimRight(function, "%")+"()", "a function of your shell", Added
 		}
-		if !onePlaceholder.MatchString(v.Value) {
+		if !jobfile.IsPlaceholder(v.Value) {
 			entries = append(entries, e)
 		}
 	}
 	return entries
 }
 
-func (d *Draft) fileEntries(build *manifest.Build) []Entry {
+func (d *Draft) fileEntries(build *upload.Build) []Entry {
 	entries, folder := make([]Entry, 0, len(d.Spec.Inputs)+len(d.Spec.UnitInputs)), os.DirFS(d.Spec.Dir)
 	for source := range d.Spec.Sources(build) {
 		if wheel, isCopy := d.software.wheels[source.Path]; isCopy {
@@ -81,19 +78,19 @@ func (d *Draft) fileEntries(build *manifest.Build) []Entry {
 	return entries
 }
 
-func causeOf(s manifest.Source) (reason string, _ Origin) {
+func causeOf(s jobfile.Source) (reason string, _ Origin) {
 	switch {
-	case s.Kind == manifest.SourceImported:
+	case s.Kind == jobfile.SourceImported:
 		return "imported by a script", Added
-	case s.Kind == manifest.SourceCalled:
+	case s.Kind == jobfile.SourceCalled:
 		return "run or sourced by the job", Added
-	case s.Kind == manifest.SourceCompanion:
+	case s.Kind == jobfile.SourceCompanion:
 		return "a companion of another file", Added
-	case s.Kind == manifest.SourceOther:
+	case s.Kind == jobfile.SourceOther:
 		return "in the job's folder", Matched
-	case s.Kind == manifest.SourceValues:
+	case s.Kind == jobfile.SourceValues:
 		return "its rows are the units' values", Named
-	case s.Kind == manifest.SourceSplit:
+	case s.Kind == jobfile.SourceSplit:
 		return "split into the units' blocks", Named
 	case s.Entry == s.Path:
 		return "named in the job", Named

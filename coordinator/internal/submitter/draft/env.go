@@ -2,12 +2,11 @@ package draft
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 
@@ -25,7 +24,7 @@ func ParseEnv(flags []string) (env []manifest.EnvVar, err error) {
 			if name == "" || hasValue && name != names || !utf8.ValidString(name+value) {
 				return nil, jobs.Errorf(jobs.Invalid, "--env %.40q: expected NAME or NAME=VALUE, in UTF-8", names)
 			}
-			env = SetVariable(env, manifest.EnvVar{Name: name, Value: strings.ReplaceAll(value, "${", "$${")})
+			env = manifest.SetVariable(env, manifest.EnvVar{Name: name, Value: strings.ReplaceAll(value, "${", "$${")})
 		}
 	}
 	return env, nil
@@ -44,14 +43,4 @@ func lookupVariable(name string) (variable, value string, err error) {
 	}
 	return "", "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--env %.40q: no variable with this name is exported", name),
 		"export it first, or write --env NAME=VALUE; each variable must be named")
-}
-
-// SetVariable adds a variable to a sorted list, or replaces the one with its name.
-func SetVariable(env []manifest.EnvVar, v manifest.EnvVar) []manifest.EnvVar {
-	i, found := slices.BinarySearchFunc(env, v.Name, func(e manifest.EnvVar, name string) int { return strings.Compare(e.Name, name) })
-	if !found {
-		return slices.Insert(env, i, v)
-	}
-	env[i] = v
-	return env
 }

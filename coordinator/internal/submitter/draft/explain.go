@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
-	"idlegrid/jobs/folders"
-	"idlegrid/jobs/manifest"
 )
 
 // hardLinkError matches the refusals of gzip, bzip2 and xz to replace a file that has several links.
@@ -26,7 +26,7 @@ type Advice struct {
 
 // ExplainFailure returns advice if a failed unit's standard error says that it lacks a file or folder which is in the job's
 // folder, or that a program refused an input because it is a hard link.
-func ExplainFailure(spec *manifest.Spec, stderr []byte) Advice {
+func ExplainFailure(spec *jobfile.Spec, stderr []byte) Advice {
 	if match := hardLinkError.FindSubmatch(stderr); match != nil {
 		return Advice{Cause: fmt.Sprintf("shared and large inputs are hard links in a unit: write %s -f, which is safe there", match[1])}
 	}
@@ -54,7 +54,7 @@ func ExplainFailure(spec *manifest.Spec, stderr []byte) Advice {
 }
 
 // sentFolders returns the folders that some units of a job have.
-func sentFolders(spec *manifest.Spec) map[string]bool {
+func sentFolders(spec *jobfile.Spec) map[string]bool {
 	sent := map[string]bool{".": true}
 	for _, name := range slices.Concat(spec.Inputs, spec.UnitInputs) {
 		folders.AddWithParents(sent, path.Dir(name))

@@ -6,11 +6,12 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/jobs/manifest"
 )
 
 func TestExplainFailure(t *testing.T) {
-	spec := &manifest.Spec{Dir: t.TempDir(), Inputs: []string{"fit.py"}, UnitInputs: []string{"data/a.csv"}}
+	spec := &jobfile.Spec{Dir: t.TempDir(), Inputs: []string{"fit.py"}, UnitInputs: []string{"data/a.csv"}}
 	spec.Job.Runtime = manifest.RuntimeNative
 	files := fstest.MapFS{"fit.py": {}, "data/a.csv": {}, "data/key map.csv": {}, "my.ini": {}, "plugin/x.py": {}, "plots/old.png": {}, "file": {}}
 	if err := os.CopyFS(spec.Dir, files); err != nil {

@@ -10,17 +10,16 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/jobs/calls"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
 
 const (
-	// DefaultLineName is the name of every one-line job whose user has not chosen one.
-	DefaultLineName = "parallel"
 	// lineFile is the file name in the problems of a Line.
 	lineFile = "the command"
 )
@@ -28,7 +27,7 @@ const (
 // Line is a one-line job in the current folder.
 type Line struct {
 	// Definition is the job as it was typed. Prepare adds the functions and packages that it finds.
-	Definition manifest.Definition
+	Definition jobfile.Definition
 	// Causes has the files and folders that the line sends, by path.
 	Causes map[string]Cause
 	// Arguments has those of them that the command or its values name, without those of --input.
@@ -44,7 +43,7 @@ type Line struct {
 	ValueFiles map[string]int64
 	// PipedFile holds the standard input of --pipe. It is optional.
 	PipedFile string
-	// Functions is that of manifest.Options.
+	// Functions is that of jobfile.Options.
 	Functions map[string]string
 	// SuggestsPython is set if a word of the command may run Python without a call that shows it, as pytest does.
 	SuggestsPython bool
@@ -62,11 +61,11 @@ type Cause struct {
 }
 
 // complete copies into the definition the functions that its scripts call.
-func (l *Line) complete(spec *manifest.Spec) {
+func (l *Line) complete(spec *jobfile.Spec) {
 	d := &l.Definition
 	for _, v := range spec.Job.Env {
 		if strings.HasPrefix(v.Name, calls.FunctionPrefix) {
-			d.Env = SetVariable(d.Env, v)
+			d.Env = manifest.SetVariable(d.Env, v)
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 
@@ -37,7 +38,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		}
 	}
 	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s), SharesUnitFiles: m.SharesUnitFiles()}
-	review.Marks, review.Folders = marksOf(s), slices.Sorted(maps.Keys(s.FolderReasons))
+	review.Marks, review.Folders = s.Marks(), slices.Sorted(maps.Keys(s.FolderReasons))
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ func readHead(path string) (string, error) {
 }
 
 // commandsOf returns a job's command line and exported functions as scripts, and the arguments that differ between units.
-func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.Argument) {
+func commandsOf(s *jobfile.Spec) (scripts []unsent.Script, arguments []unsent.Argument) {
 	m, table := &s.Job, s.Table
 	if table == nil {
 		table = new(manifest.Table)
@@ -133,13 +134,13 @@ func sampleArgument(template string, m *manifest.Manifest, table *manifest.Table
 }
 
 // indirectArguments returns the parameters that reach a program through a variable, or as a word of a shell's command line.
-func indirectArguments(s *manifest.Spec, scripts []unsent.Script) (arguments []unsent.Argument) {
+func indirectArguments(s *jobfile.Spec, scripts []unsent.Script) (arguments []unsent.Argument) {
 	if s.Table == nil {
 		return nil
 	}
 	m := &s.Job
 	var shell string
-	if i := calls.ShellCodeIndex(m.Args); i >= 0 && !onePlaceholder.MatchString(m.Args[i]) {
+	if i := calls.ShellCodeIndex(m.Args); i >= 0 && !jobfile.IsPlaceholder(m.Args[i]) {
 		shell = m.Args[i]
 	}
 	var files strings.Builder

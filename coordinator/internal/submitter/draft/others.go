@@ -12,9 +12,10 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 )
 
@@ -32,10 +33,11 @@ type FolderOptions struct {
 	TableSource string
 }
 
-// chooseOtherFiles is manifest.Options.OtherFiles. It sets d.others.
-func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *bool, unitFiles []string, o *Options) (_ manifest.Others, err error) {
+// chooseOtherFiles sets d.others.
+func (d *Draft) chooseOtherFiles(ctx context.Context, loader *jobfile.Loader, o *Options) (err error) {
+	job := loader.Spec()
 	options := offer.Options{
-		Send: cmp.Or(o.Folder.Send, key), Answers: o.Folder.Answers, Default: os.Getenv(offer.DefaultVariable), Terminal: o.Folder.Terminal,
+		Send: cmp.Or(o.Folder.Send, job.SendFolder), Answers: o.Folder.Answers, Default: os.Getenv(offer.DefaultVariable), Terminal: o.Folder.Terminal,
 		Notify:  o.Notify,
 		Wording: offer.Wording{Send: "pass --send-folder", Decline: "pass --send-folder=false", Inputs: "--input", Unit: "unit"},
 	}
@@ -47,22 +49,22 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, job *manifest.Spec, key *b
 	}
 	isRestricted := job.Job.Group != nil || o.Purpose == RunHere // Choose records such a job, even if it gets no files.
 	if (o.SkipUnsent || !job.Job.IsNative() && !isRestricted) && options.Send == nil {
-		return manifest.Others{}, nil
+		return nil
 	}
 	j := offer.Job{
-		Dir: job.Dir, UnitFiles: unitFiles, Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
+		Dir: job.Dir, UnitFiles: loader.UnitFiles(), Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
 		Exclude: func(name string) string { return d.exclusionOf(name, job, o.Folder.TableSource) },
 		Reuses:  job.Job.Reuses(), IsLocal: o.Purpose == RunHere,
 	}
 	for source := range job.Sources(nil) {
-		if source.Kind != manifest.SourceValues { // The units get its rows, but not the file.
+		if source.Kind != jobfile.SourceValues { // The units get its rows, but not the file.
 			j.Sent = append(j.Sent, source.Path)
 		}
 	}
 	if d.others, err = offer.Choose(ctx, j, options); errors.Is(err, offer.ErrUndecided) {
 		err = o.stopOrWarn(fmt.Errorf("%s, because %w", consequences[o.Purpose], err))
 	}
-	return manifest.Others{Files: d.others.Files, Folders: d.others.Folders, SharesUnitFiles: d.others.SharesUnitFiles}, err
+	return err
 }
 
 // codeRunners are programs and Python modules that run the user's code, although package calls finds no script in their arguments.
@@ -82,11 +84,11 @@ func mayLackFilesUnnoticed(code string) bool {
 
 // ownCodeOf returns the value for offer.Job.Script: the first script or program of the job's folder that it runs, or else the first of
 // codeRunners, or else a checksum of the code in its command. A script that starts to call another keeps its answer.
-func ownCodeOf(job *manifest.Spec) string {
+func ownCodeOf(job *jobfile.Spec) string {
 	if !job.Job.IsNative() {
 		return ""
 	}
-	list, runner := job.Followed(), ""
+	list, runner := job.Followed, ""
 	for _, c := range list.Calls {
 		switch name := cmp.Or(c.Module, strings.TrimSuffix(path.Base(c.Program), ".exe")); {
 		case c.Script != "", c.ProgramFile != "":
@@ -126,7 +128,7 @@ func Existing(paths ...string) (infos []fs.FileInfo) {
 }
 
 // exclusionOf is offer.Job.Exclude. An old copy of a file that each unit must write would hide a unit that does not write it.
-func (d *Draft) exclusionOf(name string, spec *manifest.Spec, tableSource string) string {
+func (d *Draft) exclusionOf(name string, spec *jobfile.Spec, tableSource string) string {
 	switch job := &spec.Job; {
 	case job.Reuses() && (slices.Contains(spec.Described, name) || d.line != nil && d.line.ValueFiles[name] > 0):
 		return "it has the units' values, so each new row would prevent all reuse"

@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"idlegrid/jobs/environment"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
 // ThisMachine lists the platform of this machine, for CoverPlatforms.
-func ThisMachine(context.Context) ([]string, error) { return []string{environment.Platform()}, nil }
+func ThisMachine(context.Context) ([]string, error) { return []string{jobs.Platform()}, nil }
 
 // CoverPlatforms extends a prepared job that names no platforms to Windows, if list includes it. Windows packages are
 // large, so they are not sent to a pool that cannot use them. If they are unavailable, the job stays on Linux.

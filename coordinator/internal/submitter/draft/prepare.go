@@ -10,16 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/program"
 	"idlegrid/agent/stage"
-	"idlegrid/coordinator/internal/submitter/draft/workbook"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
@@ -77,7 +74,7 @@ func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 	if err := o.Accepted.Check(); err != nil {
 		return nil, err
 	}
-	d := &Draft{Support: map[string]executor.Support{}, line: source.Line, accepted: o.Accepted, Adviser: &Adviser{Form: FileForm}}
+	d := &Draft{line: source.Line, accepted: o.Accepted, Adviser: &Adviser{Form: FileForm}}
 	notify := o.Notify
 	o.Notify = d.holdRisks(notify)
 	if err := d.prepare(ctx, source, &o); err != nil {
@@ -117,87 +114,61 @@ func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
 	return d.CoverPlatforms(ctx, ThisMachine)
 }
 
-// load sets Spec and Support.
+// read parses the job.
+func (d *Draft) read(source Source) (*jobfile.Document, error) {
+	switch {
+	case d.line != nil:
+		d.name = lineFile
+		return d.line.Definition.Document(d.name, "."), nil
+	case source.Path == Stdin && source.Stdin != nil:
+		d.name = stdinName
+		return jobfile.Read(source.Stdin, d.name, ".")
+	}
+	d.name, d.packages.LockFile = source.Path, strings.TrimSuffix(source.Path, filepath.Ext(source.Path))+".lock"
+	return jobfile.ReadFile(source.Path)
+}
+
+// load sets Spec. It chooses all of the job's files.
 func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 	env, err := ParseEnv(o.Env)
 	if err != nil {
 		return err
 	}
-	deliveries := results.UserWritten().Deliveries(filepath.Dir(source.Path))
-	var marks []string
-	options := manifest.Options{
-		ReadWorkbook: workbook.Read, Allow: o.Allow,
-		Check: func(name string, wasm []byte) (err error) {
-			d.Support[name], err = executor.Inspect(wasm)
-			return err
-		},
-		DeliveryOf: func(job *manifest.Spec, folder string) folders.Delivery {
-			if marks == nil {
-				marks = marksOf(job)
-			}
-			return deliveries.Of(folder).For(marks)
-		},
-		OtherFiles: func(job *manifest.Spec, key *bool, unitFiles []string) (manifest.Others, error) {
-			return d.chooseOtherFiles(ctx, job, key, unitFiles, o)
-		},
-	}
-	switch {
-	case d.line != nil:
-		d.name, options.Functions = lineFile, d.line.Functions
-		d.Spec, err = options.Define(&d.line.Definition, d.name, ".")
-	case source.Path == Stdin && source.Stdin != nil:
-		d.name = stdinName
-		d.Spec, err = options.Read(source.Stdin, d.name, ".")
-	default:
-		d.name, d.packages.LockFile = source.Path, strings.TrimSuffix(source.Path, filepath.Ext(source.Path))+".lock"
-		d.Spec, err = options.Load(source.Path)
-	}
+	document, err := d.read(source)
 	if err != nil {
+		return err
+	}
+	options := jobfile.Options{Allow: o.Allow}
+	if d.line != nil {
+		options.Functions = d.line.Functions
+	}
+	loader, err := document.Load(options)
+	if err != nil {
+		return err
+	}
+	defer loader.Close()
+	if err := d.chooseOtherFiles(ctx, loader, o); err != nil {
+		return err
+	}
+	if d.Spec, err = loader.Finish(d.others); err != nil {
 		return err
 	}
 	if d.line != nil {
 		d.line.complete(d.Spec)
 	}
 	for _, v := range env {
-		d.Spec.Job.Env = SetVariable(d.Spec.Job.Env, v)
+		d.Spec.Job.Env = manifest.SetVariable(d.Spec.Job.Env, v)
 	}
 	return d.checkLimits()
 }
 
-// marksOf returns the value for results.CollectOptions.Marks: a job's command, its scripts, and the name that its user has chosen. A list
-// of commands has the same command as every other list, so its calls stand in.
-func marksOf(job *manifest.Spec) []string {
-	checksum := func(texts any) string { return jobs.DigestOf(fmt.Appendf(nil, "%q", texts)).String()[:16] }
-	marks := []string{checksum(job.Job.Args)}
-	if i := calls.ShellCodeIndex(job.Job.Args); i >= 0 && onePlaceholder.MatchString(job.Job.Args[i]) {
-		marks[0] = checksum(job.Calls)
-	}
-	if scripts := calledScripts(job); len(scripts) > 0 {
-		marks = append(marks, checksum(scripts))
-	}
-	if job.Job.Name != DefaultLineName {
-		marks = append(marks, "name "+job.Job.Name)
-	}
-	return marks
-}
-
-// calledScripts returns the scripts that a job runs or sources, sorted.
-func calledScripts(job *manifest.Spec) (scripts []string) {
-	for _, c := range job.Followed().Calls {
-		if c.Script != "" && c.Language != "" {
-			scripts = append(scripts, c.Script)
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(scripts)))
-}
-
-// checkLimits finds the problems that package manifest cannot know.
+// checkLimits finds the problems that package jobfile cannot know.
 func (d *Draft) checkLimits() error {
 	m, problems := &d.Spec.Job, manifest.Problems(nil)
 	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
 		problems = append(problems, manifest.Problem{File: d.name, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})
 	}
-	if least := d.Support[d.Spec.Program].Memory; least > m.Memory {
+	if least := d.Spec.Support[d.Spec.Program].Memory; least > m.Memory {
 		problems = append(problems, manifest.Problem{
 			File: d.name, Field: "memory", Message: fmt.Sprintf("is %s, and the program begins with %s", program.Bytes(m.Memory), program.Bytes(least)),
 			Hint: "let units have more, or link the program with less",
@@ -227,8 +198,8 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 	for _, note := range d.Spec.Notes {
 		notify(notice.Interpretation.Newf("%s", note))
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.Support)) {
-		if warning := d.Support[name].Warning; warning != "" {
+	for _, name := range slices.Sorted(maps.Keys(d.Spec.Support)) {
+		if warning := d.Spec.Support[name].Warning; warning != "" {
 			notify(notice.MayDiffer.Newf("%s: %s", name, warning))
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/results"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
 

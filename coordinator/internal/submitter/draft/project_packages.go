@@ -7,18 +7,18 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
 
 // findProjectPackages sets the project's file of packages, and the programs that it does not cover, for a line that lists no packages.
 func (d *Draft) findProjectPackages(notify func(notice.Notice)) {
-	c, list := &d.software, d.Spec.Followed()
+	c, list := &d.software, d.Spec.Followed
 	if slices.ContainsFunc(list.Calls, calls.Call.RunsActivePython) || d.line.SuggestsPython {
 		c.projectFile = findEnvironmentFile()
 	}
@@ -51,7 +51,7 @@ func (d *Draft) findProjectPackages(notify func(notice.Notice)) {
 // uncalledPythonWarning returns a warning if --input sends a Python script, but no known call brings the user's packages, or "". A
 // program such as make may run that script with the PC's own Python.
 func (d *Draft) uncalledPythonWarning(files []sent.File) string {
-	c, list := &d.software, d.Spec.Followed()
+	c, list := &d.software, d.Spec.Followed
 	isPython := func(c calls.Call) bool { return c.Language == calls.Python || software.RunsAnyModule(c.Program) }
 	if len(c.programs) == 0 || c.projectFile != "" || list.Doubt != "" || slices.ContainsFunc(list.Calls, isPython) || !c.hasOwnPackages() {
 		return ""

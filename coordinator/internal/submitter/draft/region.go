@@ -20,7 +20,7 @@ func (d *Draft) addZone() error {
 	}
 	zone, err := ownZone()
 	if err == nil && !region.IsUTC(zone) {
-		m.Region = SetVariable(m.Region, manifest.EnvVar{Name: "TZ", Value: zone})
+		m.Region = manifest.SetVariable(m.Region, manifest.EnvVar{Name: "TZ", Value: zone})
 	}
 	return err
 }
@@ -29,7 +29,7 @@ func (d *Draft) addZone() error {
 func (d *Draft) keepErrorsEnglish() {
 	m := &d.Spec.Job
 	if env := m.Variables(); m.IsNative() && !region.IsC(cmp.Or(env["LC_ALL"], env["LANG"])) && env["LC_MESSAGES"] == "" {
-		m.Region = SetVariable(m.Region, manifest.EnvVar{Name: "LANGUAGE", Value: "en"})
+		m.Region = manifest.SetVariable(m.Region, manifest.EnvVar{Name: "LANGUAGE", Value: "en"})
 	}
 }
 
@@ -45,6 +45,6 @@ func ownZone() (string, error) {
 func (d *Draft) addLocale(category, locale string) {
 	mayBeUnlisted := os.Getenv("LOCPATH") != "" || runtime.GOOS == "windows" // Git for Windows has locales of its own.
 	if isInstalled, err := region.HasLocale(locale); isInstalled || err != nil || mayBeUnlisted {
-		d.Spec.Job.Region = SetVariable(d.Spec.Job.Region, manifest.EnvVar{Name: category, Value: locale})
+		d.Spec.Job.Region = manifest.SetVariable(d.Spec.Job.Region, manifest.EnvVar{Name: category, Value: locale})
 	}
 }

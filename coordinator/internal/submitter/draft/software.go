@@ -8,13 +8,13 @@ import (
 	"path"
 	"slices"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
@@ -24,7 +24,7 @@ type softwareChoice struct {
 	projectFile string   // from which the job takes its packages, or ""
 	programs    []string // that may need the user's software
 	// before is the job without the packages that package software has chosen. It is nil if that had nothing to decide.
-	before *manifest.Spec
+	before *jobfile.Spec
 	wheels map[string]pythonenv.Wheel // the copies of the user's packages, by path
 }
 
@@ -34,7 +34,7 @@ func (d *Draft) addSoftware(ctx context.Context, o *Options) error {
 		return nil
 	}
 	if d.findProjectPackages(o.Notify); d.software.projectFile != "" {
-		if err := d.usePackages(manifest.PackageList{Environment: d.software.projectFile}); err != nil {
+		if err := d.usePackages(jobfile.PackageList{Environment: d.software.projectFile}); err != nil {
 			return err
 		}
 	}
@@ -93,7 +93,7 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 	return d.usePackages(list)
 }
 
-func (d *Draft) usePackages(list manifest.PackageList) error {
+func (d *Draft) usePackages(list jobfile.PackageList) error {
 	d.line.Definition.Packages = list
 	spec, err := d.Spec.WithPackages(list, d.name)
 	if err == nil {

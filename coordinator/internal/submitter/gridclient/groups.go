@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -91,7 +92,7 @@ func GroupWarnings(group *gridv1.GroupState) (warnings []string) {
 
 // Submission is a job in the form in which it is submitted.
 type Submission struct {
-	*manifest.Build
+	*upload.Build
 	ciphertexts string // the folder with its encrypted files; empty: none
 }
 
@@ -99,7 +100,7 @@ type Submission struct {
 func (s Submission) RemoveFiles() error { return os.RemoveAll(s.ciphertexts) }
 
 // ForSubmission packs a job's small files. It encrypts the job for group, which is the result of GroupOf.
-func (g *Client) ForSubmission(ctx context.Context, build *manifest.Build, group *gridv1.GroupState) (s Submission, err error) {
+func (g *Client) ForSubmission(ctx context.Context, build *upload.Build, group *gridv1.GroupState) (s Submission, err error) {
 	if build, err = build.Pack(); err != nil || group == nil {
 		return Submission{Build: build}, err
 	}

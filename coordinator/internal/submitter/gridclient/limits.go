@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -24,7 +25,7 @@ type Limits struct {
 func (g *Client) Limits(ctx context.Context) (Limits, error) { return g.checkBytes(ctx, 1) }
 
 // Fit adapts the memory, timeout and lifetime that a new job does not state. It returns a warning for its submitter, or "".
-func (l Limits) Fit(spec *manifest.Spec) (warning string) {
+func (l Limits) Fit(spec *upload.Recipe) (warning string) {
 	spec.Job.FitDefaultLimits(l.memory, l.timeout)
 	if !spec.KeepIsDefault {
 		return ""

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
 
 func TestOnlyADefaultLifetimeIsShortened(t *testing.T) {
@@ -19,7 +19,7 @@ func TestOnlyADefaultLifetimeIsShortened(t *testing.T) {
 		"a higher maximum":  {true, 30 * day, 21 * day, false},
 		"a stated lifetime": {false, 7 * day, 21 * day, false},
 	} {
-		spec := manifest.Spec{Keep: 21 * day, KeepIsDefault: test.isDefault}
+		spec := upload.Recipe{Keep: 21 * day, KeepIsDefault: test.isDefault}
 		if warning := (Limits{keep: test.limit}).Fit(&spec); spec.Keep != test.want || (warning != "") != test.warns {
 			t.Errorf("%s: got %s and %q", name, spec.Keep, warning)
 		}

@@ -20,6 +20,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -40,7 +41,7 @@ type Source struct {
 }
 
 // SourcesOf returns the files of a build for Submit.
-func SourcesOf(build *manifest.Build) map[jobs.Blob]Source {
+func SourcesOf(build *upload.Build) map[jobs.Blob]Source {
 	files := make(map[jobs.Blob]Source, len(build.Files))
 	for _, f := range build.Files {
 		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the job's files"), Open: f.Open, OpenUnverified: f.OpenUnverified}
@@ -166,7 +167,7 @@ func (g *Client) CreationTime(name string) time.Time {
 
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.
 // The same request returns the grid's limits.
-func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) (Limits, error) {
+func (g *Client) CheckSize(ctx context.Context, spec *upload.Recipe) (Limits, error) {
 	if limits, err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
 		return limits, err
 	}

@@ -10,9 +10,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // openCache returns this user's cache of results. If there is a client, the cache first learns which PCs the grid has revoked.
@@ -40,7 +40,7 @@ type Selection = reuse.Job
 type SelectOptions = reuse.Options
 
 // Select looks a job's units up in the cache. It returns nil unless the job reuses results. client may be nil.
-func Select(ctx context.Context, client *gridclient.Client, build *manifest.Build, o SelectOptions) (none *Selection, err error) {
+func Select(ctx context.Context, client *gridclient.Client, build *upload.Build, o SelectOptions) (none *Selection, err error) {
 	if !build.Manifest.Reuses() {
 		if o.Fresh {
 			err = jobs.Errorf(jobs.Invalid, `--fresh goes with a job that has "reuse: true"`)
@@ -59,7 +59,7 @@ func Select(ctx context.Context, client *gridclient.Client, build *manifest.Buil
 }
 
 // ProjectOf returns the value of SelectOptions.Project for a draft and its build.
-func ProjectOf(d *draft.Draft, build *manifest.Build) *reuse.Project {
+func ProjectOf(d *draft.Draft, build *upload.Build) *reuse.Project {
 	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: results.UserWritten()}
 	for _, e := range d.Entries {
 		if e.Kind == unsent.Folder && e.Origin == draft.Named {

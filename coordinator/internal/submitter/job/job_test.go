@@ -12,14 +12,15 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload"
 )
 
 func must(t *testing.T, err error) {
@@ -61,11 +62,11 @@ func newChangedJob(t *testing.T) *changedJob {
 	return c
 }
 
-func (c *changedJob) selectUnits(values string) (*Selection, *manifest.Build) {
+func (c *changedJob) selectUnits(values string) (*Selection, *upload.Build) {
 	dir := c.t.TempDir()
-	must(c.t, os.WriteFile(filepath.Join(dir, "p.wasm"), []byte("program"), 0o600))
+	must(c.t, os.WriteFile(filepath.Join(dir, "p.wasm"), []byte(jobfiletest.Module("")), 0o600))
 	text := "name: j\nprogram: p.wasm\nargs: ['${v}']\nreuse: true\nretries: 0\nbundle: 1\nunits: {parameters: {v: " + values + "}}"
-	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", dir)
+	spec, err := jobfiletest.Read(text, dir)
 	must(c.t, err)
 	build, err := spec.Build(c.ID(), time.Now())
 	must(c.t, err)

@@ -14,6 +14,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -22,7 +23,7 @@ type SubmitOptions struct {
 	// Notify receives warnings.
 	Notify func(notice.Notice)
 	// Select returns the units that have to run, or nil for all of them. See the function Select.
-	Select func(*manifest.Build) (*Selection, error)
+	Select func(*upload.Build) (*Selection, error)
 	// Read runs a step that reads the job's files, for example to show its progress. action describes the step.
 	Read func(action string, step func() error) error
 	// Ask asks the user before files or values that look private are uploaded; see draft.Draft.Approve.
@@ -37,7 +38,7 @@ type SubmitOptions struct {
 
 func (o *SubmitOptions) setDefaults() {
 	if o.Select == nil {
-		o.Select = func(*manifest.Build) (all *Selection, _ error) { return all, nil }
+		o.Select = func(*upload.Build) (all *Selection, _ error) { return all, nil }
 	}
 	if o.Read == nil {
 		o.Read = func(_ string, step func() error) error { return step() }
@@ -49,8 +50,8 @@ func (o *SubmitOptions) setDefaults() {
 
 // Submitted is the result of Submit.
 type Submitted struct {
-	Build     *manifest.Build // with all units, and not encrypted
-	Selection *Selection      // the result of SubmitOptions.Select
+	Build     *upload.Build // with all units, and not encrypted
+	Selection *Selection    // the result of SubmitOptions.Select
 	// Job and Reply are nil if nothing was submitted, because no unit has to run.
 	Job   *Job
 	Reply *gridv1.SubmitReply
@@ -77,7 +78,7 @@ func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o Su
 		return nil, err
 	}
 	if o.Select == nil || !d.Spec.Job.Reuses() {
-		s.limits, err = client.CheckSize(ctx, d.Spec)
+		s.limits, err = client.CheckSize(ctx, &d.Spec.Recipe)
 	} else { // Only some of the files may be sent.
 		s.limits, err = client.Limits(ctx)
 	}
@@ -111,11 +112,11 @@ func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o Su
 	return &s.Submitted, s.upload(ctx, changed, d.Review)
 }
 
-func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build, error) {
+func (s *submission) build(ctx context.Context, d *draft.Draft) (*upload.Build, error) {
 	if err := d.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
 		return nil, err
 	}
-	if warning := s.limits.Fit(d.Spec); warning != "" {
+	if warning := s.limits.Fit(&d.Spec.Recipe); warning != "" {
 		s.options.Notify(notice.Warningf("%s", warning))
 	}
 	if err := s.client.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
@@ -123,7 +124,7 @@ func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build
 	}
 	created := s.client.CreationTime(d.Spec.Job.Name)
 	d.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
-	var build *manifest.Build
+	var build *upload.Build
 	if err := s.options.Read("reading the job's files", func() (err error) {
 		build, err = d.Spec.Build(s.client.ID(), created)
 		return err
@@ -134,7 +135,7 @@ func (s *submission) build(ctx context.Context, d *draft.Draft) (*manifest.Build
 }
 
 // upload submits the units that have to run, and sets Job and Reply.
-func (s *submission) upload(ctx context.Context, changed *manifest.Build, review *unsent.Review) (err error) {
+func (s *submission) upload(ctx context.Context, changed *upload.Build, review *unsent.Review) (err error) {
 	action, o := "packing small files", s.options
 	if s.group != nil {
 		action = "encrypting the job's files"
@@ -184,7 +185,7 @@ func (s *submission) open(id jobs.JobID) error {
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
-func (s *submission) finalBuild(ctx context.Context, changed *manifest.Build) (gridclient.Submission, error) {
+func (s *submission) finalBuild(ctx context.Context, changed *upload.Build) (gridclient.Submission, error) {
 	final, err := s.client.ForSubmission(ctx, changed, s.group)
 	if err != nil || s.Selection == nil {
 		return final, err

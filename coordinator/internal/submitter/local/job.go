@@ -13,23 +13,25 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // Job is a job whose units are ready to run. Its files are read in place.
 type Job struct {
 	Staged *stage.Job
-	built  *manifest.Build
-	parts  map[jobs.Blob]manifest.File // the blobs that are only a part of a file
+	built  *upload.Build
+	parts  map[jobs.Blob]upload.File // the blobs that are only a part of a file
 }
 
 // Build reads a job's files and builds its manifest and plan. The manifest has no real submitter, so it cannot be signed.
-func Build(spec *manifest.Spec) (*manifest.Build, *plan.Plan, error) {
+func Build(spec *jobfile.Spec) (*upload.Build, *plan.Plan, error) {
 	build, err := spec.Build(jobs.KeyID(jobs.DigestOf(nil)), time.Now())
 	if err != nil {
 		return nil, nil, err
@@ -39,7 +41,7 @@ func Build(spec *manifest.Spec) (*manifest.Build, *plan.Plan, error) {
 }
 
 // Stage prepares the result of Build for running.
-func Stage(ctx context.Context, build *manifest.Build, p *plan.Plan) (*Job, error) {
+func Stage(ctx context.Context, build *upload.Build, p *plan.Plan) (*Job, error) {
 	staged, err := stage.Load(ctx, nil, p, Fetch(build))
 	if err != nil {
 		return nil, err
@@ -53,7 +55,7 @@ func Stage(ctx context.Context, build *manifest.Build, p *plan.Plan) (*Job, erro
 		const mebibyte = 1 << 20
 		staged.Program.Memory = max(m.Memory, machine.Total/2/mebibyte*mebibyte)
 	}
-	j := &Job{Staged: staged, built: build, parts: map[jobs.Blob]manifest.File{}}
+	j := &Job{Staged: staged, built: build, parts: map[jobs.Blob]upload.File{}}
 	for _, f := range slices.Concat(build.Files, build.Packed) {
 		if f.IsPart() {
 			j.parts[f.Blob] = f
@@ -82,7 +84,7 @@ func (j *Job) Label(replace bool) (label results.Job, err error) {
 }
 
 // Fetch finds a job's blobs among the submitter's own files.
-func Fetch(build *manifest.Build) stage.Fetch {
+func Fetch(build *upload.Build) stage.Fetch {
 	paths := make(map[jobs.Blob]string, len(build.Files))
 	for _, f := range slices.Concat(build.Files, build.Packed) {
 		paths[f.Blob] = f.Path
@@ -92,7 +94,7 @@ func Fetch(build *manifest.Build) stage.Fetch {
 
 // Unchanged returns an error if a file of the job was modified. A result is valid only if this check passes after its run.
 func (j *Job) Unchanged() error {
-	for _, files := range [][]manifest.File{j.built.Files, j.built.Packed} {
+	for _, files := range [][]upload.File{j.built.Files, j.built.Packed} {
 		for _, f := range files {
 			if err := f.Unchanged(); err != nil {
 				return jobs.WithHint(err, "run the job again, with --replace because it has changed")

@@ -11,8 +11,8 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/tempdir"
+	"idlegrid/jobs/upload"
 )
 
 // Unit describes a unit for the executor. Its block of a split file is copied to a temporary folder, which release deletes.
@@ -41,7 +41,7 @@ func (j *Job) Unit(ctx context.Context, n uint64) (unit *executor.Unit, release 
 	return unit, folder.Remove, nil
 }
 
-func copyPart(path string, part manifest.File) error {
+func copyPart(path string, part upload.File) error {
 	r, err := part.Open()
 	if err != nil {
 		return err

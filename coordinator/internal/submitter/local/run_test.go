@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,10 +9,10 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 )
 
 // flakyPool fails each unit as often as its entry says.
@@ -30,11 +29,11 @@ func (p flakyPool) Run(_ context.Context, _ *executor.Program, u *executor.Unit)
 
 func TestRunReportsOnlyTheLastAttemptOfTheWantedUnits(t *testing.T) {
 	dir := t.TempDir()
-	path, text := filepath.Join(dir, "job.yaml"), "name: j\nprogram: p\nargs: ['${unit}']\nretries: 1\nunits: {count: 4}\n"
-	if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), os.WriteFile(filepath.Join(dir, "p"), nil, 0o600)); err != nil {
+	text := "name: j\nprogram: p\nargs: ['${unit}']\nretries: 1\nunits: {count: 4}\n"
+	if err := os.WriteFile(filepath.Join(dir, "p"), []byte(jobfiletest.Module("")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	spec, err := manifest.Options{}.Load(path)
+	spec, err := jobfiletest.Read(text, dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/draft/parallel"
 	"idlegrid/jobs"
 )
 

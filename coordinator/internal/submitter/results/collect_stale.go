@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/undo"
-	"idlegrid/jobs/folders"
 )
 
 // earlierFile is a file that an earlier Collect wrote.

@@ -14,9 +14,9 @@ import (
 	"strings"
 
 	"idlegrid/agent/peer/durable"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/record"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
 )
 
 const foldersEntry = "folders"

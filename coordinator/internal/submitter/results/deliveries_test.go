@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
 )
 
 const (

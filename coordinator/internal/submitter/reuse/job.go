@@ -12,11 +12,11 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // Gone is the reason in the row of a reused unit whose result has been deleted since the job was submitted.
@@ -128,7 +128,7 @@ func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, distrusted pcSet,
 	key := s.firstKnown(keys)
 	var suitable bool
 	digest, err := s.load(key, func(t trailer) bool { return !distrusted.computed(t) && s.mayReuse(m, t, o) }, func(r *results.Result) error {
-		suitable = !m.IsNative() || slices.Contains(m.Platforms, environment.PlatformOf(r.Platform))
+		suitable = !m.IsNative() || slices.Contains(m.Platforms, jobs.PlatformOf(r.Platform))
 		return nil
 	})
 	if err != nil || !suitable {
@@ -175,7 +175,7 @@ func (j *Job) Reused() uint64 { return j.Units() - uint64(len(j.Missing)) }
 func (j *Job) IsReused(unit uint64) bool { return !j.reused[unit].IsZero() }
 
 // Subset returns the job that runs the missing units of whole, the build of j.Plan, with only the files that they need.
-func (j *Job) Subset(whole *manifest.Build) (*manifest.Build, error) {
+func (j *Job) Subset(whole *upload.Build) (*upload.Build, error) {
 	if j.Reused() == 0 {
 		return whole, nil
 	}

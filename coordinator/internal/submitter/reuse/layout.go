@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // maxLayouts bounds the layouts that are remembered for a job.
@@ -22,7 +22,7 @@ const maxLayouts = 4
 // Project is the folder of a job that is about to run.
 type Project struct {
 	Dir   string
-	Build *manifest.Build
+	Build *upload.Build
 	// NamedFolders are those that the user has listed in the job. A new one always makes the units run again.
 	NamedFolders []string
 	Written      results.Written

@@ -3,15 +3,14 @@ package reuse
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
@@ -33,7 +32,7 @@ func newHistory(t *testing.T) *history {
 func (h *history) expect(reused uint64, changes string) {
 	h.t.Helper()
 	yaml := "name: j\ncommand: env ${file} a b c d e f out listed\nplatforms: [linux-64]\nreuse: true\nunits: " + perFile + "\n" + h.keys
-	spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", h.dir)
+	spec, err := jobfiletest.Read(yaml, h.dir)
 	must(h.t, err)
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(h.t, err)

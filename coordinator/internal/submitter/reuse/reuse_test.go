@@ -12,13 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/upload"
 )
 
 func must(t *testing.T, err error) {
@@ -32,7 +33,7 @@ type project struct {
 	t        *testing.T
 	dir      string
 	store    Store
-	build    *manifest.Build
+	build    *upload.Build
 	warnings []string
 	fresh    bool
 }
@@ -57,7 +58,7 @@ func (p *project) selectUnits(units string) *Job {
 	if units == perFile {
 		yaml += "\nargs: ['${file}']"
 	}
-	spec, err := manifest.Options{}.Read(strings.NewReader(yaml), "job.yaml", p.dir)
+	spec, err := jobfiletest.Read(yaml, p.dir)
 	must(p.t, err)
 	p.build, err = spec.Build(jobs.KeyID{1}, time.Now())
 	must(p.t, err)

@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // submission is the content of a file in jobs/. It describes the whole job, of which the grid has only a subset.
@@ -29,7 +30,7 @@ type submission struct {
 func (s Store) jobsDir() string { return filepath.Join(s.Dir, "jobs") }
 
 // Record remembers on disk that the job id runs the missing units of whole, the build of j.Plan. Call it before submitting.
-func (j *Job) Record(id jobs.JobID, whole *manifest.Build) (err error) {
+func (j *Job) Record(id jobs.JobID, whole *upload.Build) (err error) {
 	record := submission{Manifest: whole.Payload, Blobs: map[jobs.Digest][]byte{}, Reused: j.reused, Selected: j.selected}
 	if _, err := plan.Open(whole.Manifest, func(b jobs.Blob) (_ []byte, err error) {
 		record.Blobs[b.Digest], err = whole.ReadBlob(b)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 // Source is a script, or inline code that may have calls.Unknown parts. If Name ends in .Rmd or .qmd, only the R chunks and the

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 // summary has the form required|optional|doubt, without empty parts at the end.

@@ -3,7 +3,7 @@ package rlibrary
 import (
 	"strings"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 // variable identifies something that has values. It is one of:

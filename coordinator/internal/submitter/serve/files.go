@@ -6,9 +6,9 @@ import (
 	"errors"
 	"os"
 
+	"idlegrid/coordinator/internal/submitter/draft/companions"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 // answer handles a request about the user's files, and returns its only event.
@@ -47,7 +47,7 @@ func companionsIn(dir string) (map[string][]string, error) {
 	for i, e := range entries {
 		names[i] = e.Name()
 	}
-	return manifest.Companions(os.DirFS(dir), names), nil
+	return companions.Find(os.DirFS(dir), names), nil
 }
 
 // work describes a client's units. It is in a file, because it may be larger than a request.

@@ -3,7 +3,7 @@ package serve
 import (
 	"os"
 
-	"idlegrid/jobs/folders"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 )
 
 // selectFolders finds the folders that a client's units get without their files.

@@ -10,9 +10,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/upload"
 )
 
 // Local returns the backend that runs all jobs in one pool of so many cores on this machine. closePool ends the pool.
@@ -38,7 +38,7 @@ func (b *localBackend) submit(ctx context.Context, file *draft.Draft, _ func(not
 	if err := b.check(ctx, file); err != nil {
 		return nil, err
 	}
-	var build *manifest.Build
+	var build *upload.Build
 	var p *plan.Plan
 	if err := draft.Interruptibly(ctx, func() (err error) {
 		if build, p, err = local.Build(file.Spec); err != nil {
@@ -62,7 +62,7 @@ func (b *localBackend) attach(_ context.Context, name string) (servedJob, error)
 // localJob runs only during follow, so there is nothing to seal or cancel.
 type localJob struct {
 	backend *localBackend
-	build   *manifest.Build
+	build   *upload.Build
 	job     *local.Job
 }
 

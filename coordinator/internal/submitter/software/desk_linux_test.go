@@ -12,9 +12,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
 )
 
@@ -65,7 +66,7 @@ func put(t *testing.T, name, text string) {
 
 // atDesk changes to a project. The user has some tools, a conda environment in ../conda, and R packages in ../library.
 func atDesk(t *testing.T) {
-	if environment.Platform() != environment.DefaultPlatform {
+	if jobs.Platform() != environment.DefaultPlatform {
 		t.Skip("environments stay at home on Arm")
 	}
 	home := t.TempDir()
@@ -112,12 +113,12 @@ func addVenv(t *testing.T) {
 	put(t, "../venv/bin/stray", "")
 }
 
-func load(t *testing.T, command, packages string) *manifest.Spec {
+func load(t *testing.T, command, packages string) *jobfile.Spec {
 	text := fmt.Sprintf("name: a\nunits: 1\ncommand: [sh, -c, %q]\n", command)
 	if packages != "" {
 		text += "packages: [" + packages + "]"
 	}
-	spec, err := manifest.Options{}.Read(strings.NewReader(text), "job.yaml", ".")
+	spec, err := jobfiletest.Read(text, ".")
 	must(t, err)
 	must(t, spec.ResolvePackages(t.Context(), environment.Options{}))
 	return spec

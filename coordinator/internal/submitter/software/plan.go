@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/notice"
 )

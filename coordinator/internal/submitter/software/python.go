@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
-	"idlegrid/jobs/calls"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
@@ -19,10 +19,10 @@ func RunsAnyModule(name string) bool {
 }
 
 // PythonSources returns the Python code that a job runs. arguments has the files that a command line names.
-func PythonSources(spec *manifest.Spec, arguments map[string]bool) pythonenv.Sources {
+func PythonSources(spec *jobfile.Spec, arguments map[string]bool) pythonenv.Sources {
 	sources, isRun := pythonenv.Sources{Dir: spec.Dir, Inputs: spec.Inputs}, map[string]bool{}
 	var runsAnyModule bool
-	for _, call := range spec.Calls {
+	for _, call := range spec.Followed.Calls {
 		switch {
 		case RunsAnyModule(call.Program):
 			runsAnyModule = true
@@ -53,7 +53,7 @@ func PythonSources(spec *manifest.Spec, arguments map[string]bool) pythonenv.Sou
 
 // needsDiscovery reports whether a program of a conda environment runs code whose packages the plan may lack.
 func (w *plan) needsDiscovery(p program) bool {
-	runsCode := slices.ContainsFunc(w.spec.Calls, func(c manifest.Call) bool {
+	runsCode := slices.ContainsFunc(w.spec.Followed.Calls, func(c calls.Call) bool {
 		return c.Program == p.name && (RunsAnyModule(p.name) || calls.IsNotebook(c.Script) || calls.LanguageOfProgram(p.name) == calls.Python)
 	})
 	return p.origin == fromConda && p.python != nil && runsCode && len(w.listed.Packages) == 0 && !w.hasAllOf(p.python)

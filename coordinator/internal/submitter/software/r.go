@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
@@ -52,7 +52,7 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	if names := s.r.names(); slices.Contains(names, "data.table") && !slices.Contains(names, "bit64") {
 		onDemand = []string{"bit64"} // Without it, sums of the large integers that fread returns are wrong.
 	}
-	project, all := rlibrary.Project{Dir: s.spec.Dir}, s.spec.Followed().Calls
+	project, all := rlibrary.Project{Dir: s.spec.Dir}, s.spec.Followed.Calls
 	if i := slices.IndexFunc(all, func(c calls.Call) bool { return c.Language == calls.R }); i >= 0 {
 		project.SkipsProfile, project.SkipsEnviron = all[i].SkipsProfile, all[i].SkipsEnviron
 	}
@@ -72,10 +72,10 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 }
 
 // scanR reads a job's R code, and its documents if that code can render them.
-func scanR(spec *manifest.Spec) (rPackages, error) {
+func scanR(spec *jobfile.Spec) (rPackages, error) {
 	var sources []rlibrary.Source
 	isRun := map[string]bool{}
-	for _, c := range spec.Calls {
+	for _, c := range spec.Followed.Calls {
 		if calls.LanguageOfProgram(c.Program) == calls.R {
 			sources, isRun[c.Script] = append(sources, rlibrary.Source{Name: "the command", Text: c.Code}), true
 		}
@@ -171,9 +171,9 @@ func (w *plan) describeLacking(solved solution) (text string, isRequired bool) {
 // script may not reach the call.
 func (w *plan) refusal(solved solution) error {
 	text, isRequired := w.describeLacking(solved)
-	isShellScript := func(c manifest.Call) bool { return c.Script != "" && isShellCall(c) }
+	isShellScript := func(c calls.Call) bool { return c.Script != "" && isShellCall(c) }
 	isMissingR := func(p program) bool { return p.isR() && p.isOnNoPC() }
-	if !isRequired || !w.WillRun || slices.ContainsFunc(w.spec.Calls, isShellScript) || !slices.ContainsFunc(w.programs, isMissingR) {
+	if !isRequired || !w.WillRun || slices.ContainsFunc(w.spec.Followed.Calls, isShellScript) || !slices.ContainsFunc(w.programs, isMissingR) {
 		return nil
 	}
 	return jobs.WithHint(errors.New(text+"; nothing was sent"), "%s", w.remedyForLacking(solved))

@@ -24,11 +24,11 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
@@ -57,7 +57,7 @@ type Choice struct {
 
 // Choose returns the software that a job needs besides its resolved packages, and reports the versions that will run. A failure to
 // provide a program is a risk and not an error, because the PCs may have it.
-func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error) {
+func Choose(ctx context.Context, spec *jobfile.Spec, o Options) (Choice, error) {
 	s := newSurvey(ctx, spec, o)
 	wanted := s.plan(ctx, s.selected(program.goesWithJob))
 	solved, err := wanted.prepare(ctx)
@@ -92,7 +92,7 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 }
 
 // Review reports the versions that a job with resolved packages will run, and the packages that Choose would add.
-func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
+func Review(ctx context.Context, spec *jobfile.Spec, o Options) error {
 	s := newSurvey(ctx, spec, o)
 	s.reportVersions(s.listed, nil)
 	s.warnOfNamesakes(s.listed)
@@ -117,8 +117,8 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 
 // Remedy returns the change with which a job takes no known software from the PCs, or "" if it takes none. It is for a job whose
 // units have missed a program, or the given R packages.
-func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Options) string {
-	for i, c := range spec.Calls {
+func Remedy(ctx context.Context, spec *jobfile.Spec, rPackages []string, o Options) string {
+	for i, c := range spec.Followed.Calls {
 		isCause := i == 0 || len(rPackages) > 0 && calls.LanguageOfProgram(c.Program) == calls.R
 		if _, isTool := tools.Lookup(path.Base(c.Program)); isCause && isTool && path.IsAbs(c.Program) {
 			return fmt.Sprintf("packages cannot provide %s: write %s instead, or /usr/bin/env %[2]s in a #! line", c.Program, path.Base(c.Program))
@@ -154,7 +154,7 @@ func (s *survey) warnOfPersonalPrograms(ctx context.Context, w *plan, set enviro
 			remedy = s.plan(ctx, append(slices.Clone(w.programs), p)).remedy(ctx)
 		case p.conda != nil && p.origin == fromPC: // One of systemUtilities.
 			topic, remedy = notice.MayDiffer, "if its version matters, "+s.listHint()
-		case slices.Contains(installers, p.name) && len(s.spec.Followed().Activated) > 0: // The job's packages are active without it.
+		case slices.Contains(installers, p.name) && len(s.spec.Followed.Activated) > 0: // The job's packages are active without it.
 			continue
 		case s.ProjectFile == "" && slices.ContainsFunc(s.listed.Requested, func(name string) bool { return name != "python" }):
 			topic, remedy = notice.Unknown, "unless one of the job's packages has it, "+remedy

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
-	"idlegrid/jobs/calls"
+	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
@@ -17,7 +18,7 @@ import (
 // survey has the facts about a job's programs, on this computer and on the PCs.
 type survey struct {
 	Options
-	spec    *manifest.Spec
+	spec    *jobfile.Spec
 	request environment.Request // the job's own packages
 	listed  environment.Set     // their solution
 
@@ -27,14 +28,14 @@ type survey struct {
 	own      ownVersions
 }
 
-func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
+func newSurvey(ctx context.Context, spec *jobfile.Spec, o Options) *survey {
 	s := &survey{Options: o, spec: spec, conda: map[string]*condaenv.Environment{}, own: ownVersions{}}
 	s.Notify = withoutRepeats(o.Notify)
 	request, sets := spec.Packages()
 	if s.request = request; len(sets) > 0 {
 		s.listed = sets[0]
 	}
-	hasShell := slices.ContainsFunc(spec.Calls, isShellCall)
+	hasShell := slices.ContainsFunc(spec.Followed.Calls, isShellCall)
 	for _, name := range programNames(spec) {
 		path, isLookedUp := locate(name)
 		if !isLookedUp {
@@ -53,7 +54,7 @@ func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
 	return s
 }
 
-func isShellCall(c manifest.Call) bool { return calls.LanguageOfProgram(c.Program) == calls.Shell }
+func isShellCall(c calls.Call) bool { return calls.LanguageOfProgram(c.Program) == calls.Shell }
 
 // withoutRepeats passes each message on once. Every attempt to solve announces itself.
 func withoutRepeats(notify func(notice.Notice)) func(notice.Notice) {
@@ -67,9 +68,9 @@ func withoutRepeats(notify func(notice.Notice)) func(notice.Notice) {
 }
 
 // programNames returns each program of a job once. One name stands for python and python3, because an environment has both.
-func programNames(spec *manifest.Spec) (names []string) {
+func programNames(spec *jobfile.Spec) (names []string) {
 	isSeen := map[string]bool{}
-	for _, c := range spec.Calls {
+	for _, c := range spec.Followed.Calls {
 		if !isSeen[c.Program] {
 			names, isSeen[c.Program] = append(names, c.Program), true
 		}
@@ -86,7 +87,7 @@ func (s *survey) classify(ctx context.Context, p *program) (err error) {
 		p.packages = []string{"python"}
 	}
 	// On Arm, packages would keep the job off machines like this one.
-	if environment.Platform() != "linux-aarch64" && !slices.Contains(installers, p.name) {
+	if jobs.Platform() != "linux-aarch64" && !slices.Contains(installers, p.name) {
 		err = s.findEnvironment(p)
 	}
 	tool, isTool := tools.Lookup(p.name)

@@ -7,7 +7,7 @@ import (
 
 	pep440 "github.com/aquasecurity/go-pep440-version"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // Target is the interpreter that requirements are installed for.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // condaNames lists well-known projects that conda-forge names differently. It often uses the PyPI name for something else,

@@ -8,7 +8,7 @@ import (
 
 	pep440 "github.com/aquasecurity/go-pep440-version"
 
-	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/lazy"
 )
 
 // maxLength bounds a requirement, and with it the nesting of its marker.

@@ -13,10 +13,10 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 func (d *delivery) isResumed() bool { return d.Claim != nil && d.Claim.Resumed }
@@ -71,7 +71,7 @@ func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
 		d.con.Infof("cannot check whether the failed unit lacked a file: %v", err)
 		return draft.Advice{}
 	}
-	spec := &manifest.Spec{Dir: d.Claim.JobFolder, Job: *m}
+	spec := &jobfile.Spec{Dir: d.Claim.JobFolder, Job: *m}
 	for _, in := range inputs {
 		spec.Inputs = append(spec.Inputs, in.Path)
 	}

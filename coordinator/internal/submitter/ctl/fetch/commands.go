@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs"
@@ -155,7 +156,7 @@ func NewRetryCommand(con *console.Console, login *logins.Login) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Func("memory", "memory limit of each unit, a `SIZE` such as 2GiB (default: as before)", func(text string) (err error) {
-		limits.Memory, err = manifest.ParseMemory(text)
+		limits.Memory, err = jobfile.ParseMemory(text)
 		return err
 	})
 	f.DurationVar(&limits.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default: as before)")
@@ -237,7 +238,7 @@ func NewVerifyCommand(con *console.Console, login *logins.Login) *cobra.Command 
 	f.Func("sample", "`SIZE` of the sample, such as 5% or 200 (default: verify in job.yaml, or 2%)", o.parseSample)
 	f.BoolVar(&all, "all", false, "run every unit again")
 	f.Func("tolerance", "relative `DIFFERENCE` up to which numbers are equal (default: compare in job.yaml, or 0)", func(text string) error {
-		tolerance, err := manifest.ParseTolerance(text)
+		tolerance, err := jobfile.ParseTolerance(text)
 		o.tolerance = &tolerance
 		return err
 	})
@@ -249,7 +250,7 @@ func NewVerifyCommand(con *console.Console, login *logins.Login) *cobra.Command 
 
 func (o *verifyOptions) parseSample(text string) (err error) {
 	if o.percent, o.units = 0, 0; strings.Contains(text, "%") {
-		o.percent, err = manifest.ParsePercent(text)
+		o.percent, err = jobfile.ParsePercent(text)
 		return err
 	}
 	if o.units, err = quantity.ParseCount(text); err != nil || o.units == 0 {

@@ -27,6 +27,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/tools"
+	"idlegrid/jobs/upload"
 )
 
 // Source is a job as a command line describes it.
@@ -90,7 +91,7 @@ func (s *Source) Arguments() string {
 // Built is a draft whose files are hashed. Its manifest is never signed or submitted.
 type Built struct {
 	*draft.Draft
-	Build   *manifest.Build
+	Build   *upload.Build
 	Plan    *plan.Plan
 	numbers []uint64 // if set, the job is a subset, and these are the numbers of its units in job.yaml
 }
@@ -173,7 +174,7 @@ func FreshFlag(cmd *cobra.Command, fresh *bool) {
 }
 
 // SelectUnits is job.Select with its messages.
-func SelectUnits(ctx context.Context, con *console.Console, g *gridclient.Client, d *draft.Draft, build *manifest.Build, o job.SelectOptions) (*job.Selection, error) {
+func SelectUnits(ctx context.Context, con *console.Console, g *gridclient.Client, d *draft.Draft, build *upload.Build, o job.SelectOptions) (*job.Selection, error) {
 	o.Notify, o.Project = con.Notify, job.ProjectOf(d, build)
 	selection, err := job.Select(ctx, g, build, o)
 	if selection != nil && !o.Fresh {

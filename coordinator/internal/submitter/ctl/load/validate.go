@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/terms"
@@ -144,7 +145,7 @@ func newJobView(con *console.Console, job *Built) *jobView {
 		MemoryGrows: m.MemoryGrows(), TimeoutIsDefault: m.TimeoutIsDefault,
 		memory: terms.Memory(m), timeout: terms.Timeout(m), keep: spec.Keep, checkpoint: m.CheckpointEvery(),
 	}
-	support := job.Support[spec.Program]
+	support := job.Spec.Support[spec.Program]
 	v.Checkpoints.EverySeconds, v.Checkpoints.Way, v.Checkpoints.Advice = v.checkpoint.Seconds(), support.Way, support.Advice
 	for _, in := range build.Inputs {
 		if in.IsUserFile() {
@@ -262,7 +263,7 @@ func NewSchemaCommand(con *console.Console) *cobra.Command {
 		Example: "  gridctl schema > job.schema.json",
 		Args:    cmdline.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := io.WriteString(con.Stdout, manifest.Schema())
+			_, err := io.WriteString(con.Stdout, jobfile.Schema())
 			return err
 		},
 	}

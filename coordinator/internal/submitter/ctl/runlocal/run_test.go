@@ -16,12 +16,13 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/load"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // poolFunc runs units by a function.
@@ -38,12 +39,12 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 	t.Helper()
 	dir := t.TempDir()
 	input = filepath.Join(dir, "rate.txt")
-	for name, text := range map[string]string{"job.yaml": "name: j\nprogram: p\ninputs: [rate.txt]\nunits: {count: 3}\n", "p": "", "rate.txt": "0.5"} {
+	for name, text := range map[string]string{"job.yaml": "name: j\nprogram: p\ninputs: [rate.txt]\nunits: {count: 3}\n", "p": jobfiletest.Module(""), "rate.txt": "0.5"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	spec, err := manifest.Options{}.Load(filepath.Join(dir, "job.yaml"))
+	spec, err := jobfiletest.Read(string(testenv.Must(os.ReadFile(filepath.Join(dir, "job.yaml")))), dir)
 	if err != nil {
 		t.Fatal(err)
 	}

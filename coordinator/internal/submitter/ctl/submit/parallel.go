@@ -25,7 +25,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/runlocal"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/coordinator/internal/submitter/draft/parallel"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/wording"
@@ -135,7 +136,7 @@ func runParallel(ctx context.Context, con *console.Console, login *logins.Login,
 		return err
 	}
 	o.export.From = filepath.ToSlash(o.export.From)
-	dir := manifest.TemporaryResultsPrefix + strings.ToLower(rand.Text()[:6])
+	dir := folders.TemporaryResultsPrefix + strings.ToLower(rand.Text()[:6])
 	inputDir, packagesDir := dir+"-input", ".gridctl-"+dir+"-packages" // The job's globs skip the latter without a warning.
 	if o.pipe && !o.job.PipePart {
 		o.job.PipedFile = inputDir + "/stdin"

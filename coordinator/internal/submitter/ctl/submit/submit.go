@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/resume"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
@@ -25,6 +26,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
 )
 
 type submitOptions struct {
@@ -111,13 +113,13 @@ func (s *submission) submitDraft(ctx context.Context, g *gridclient.Client, d *d
 	spec := d.Spec
 	submitted, err := job.Submit(ctx, g, d, job.SubmitOptions{
 		Notify: s.con.Notify, Read: readingProgress(ctx, s.con, spec),
-		Select: func(build *manifest.Build) (*job.Selection, error) {
+		Select: func(build *upload.Build) (*job.Selection, error) {
 			return load.SelectUnits(ctx, s.con, g, d, build, job.SelectOptions{Fresh: s.fresh})
 		},
 		Ask:      func(question string) (bool, error) { return s.con.AskDespitePipe(ctx, console.Clean(question), false) },
 		Announce: func(upload sent.Description) { s.con.Infof("sending %s", upload.Phrase) },
 		Upload: func(id jobs.JobID, m *manifest.Manifest, upload func() error) error {
-			if advice := d.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
+			if advice := d.Spec.Support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				s.con.Infof("%s: %s", spec.Program, advice)
 			}
 			if s.results.Wait { // The record comes first, because the process may be killed at any moment of the upload.
@@ -188,9 +190,9 @@ func (s *submission) deliverReused(ctx context.Context, submitted *job.Submitted
 }
 
 // readingProgress returns a function that runs a step which reads the job's files, and shows its progress.
-func readingProgress(ctx context.Context, con *console.Console, spec *manifest.Spec) func(action string, step func() error) error {
+func readingProgress(ctx context.Context, con *console.Console, spec *jobfile.Spec) func(action string, step func() error) error {
 	var read, expected atomic.Int64
-	spec.Progress = manifest.Progress{OnExpect: func(bytes int64) { expected.Add(bytes) }, OnRead: func(bytes int64) { read.Add(bytes) }}
+	spec.Progress = upload.Progress{OnExpect: func(bytes int64) { expected.Add(bytes) }, OnRead: func(bytes int64) { read.Add(bytes) }}
 	return func(action string, step func() error) error {
 		read.Store(0)
 		expected.Store(0)

@@ -5,9 +5,9 @@ import (
 	"io/fs"
 	"slices"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/jobs"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/notice"
 )
 

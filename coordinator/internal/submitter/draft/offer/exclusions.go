@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/winpath"
-	"idlegrid/jobs/folders"
 	"idlegrid/jobs/manifest"
 )
 
@@ -45,7 +45,7 @@ var unneededNames = strings.Fields("__pycache__ .ipynb_checkpoints .pytest_cache
 func (p *project) reasonByName(name string) reason {
 	base := path.Base(name)
 	switch {
-	case slices.Contains(unneededNames, base), strings.HasPrefix(strings.TrimPrefix(base, ".gridctl-"), manifest.TemporaryResultsPrefix),
+	case slices.Contains(unneededNames, base), strings.HasPrefix(strings.TrimPrefix(base, ".gridctl-"), folders.TemporaryResultsPrefix),
 		strings.Contains("/"+name+"/", "/node_modules/"), strings.Contains("/"+name+"/", "/renv/"):
 		return unlisted
 	case strings.HasPrefix(name, "."), strings.Contains(name, "/."), winpath.IsHidden(p.fsys, name):

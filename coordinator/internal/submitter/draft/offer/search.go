@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/folders"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 )
 
 // The limits of an offer, and of the search for it.

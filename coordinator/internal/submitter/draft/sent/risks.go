@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs"
-	"idlegrid/jobs/calls"
 	"idlegrid/jobs/notice"
 )
 

@@ -19,7 +19,7 @@ import (
 	"strings"
 
 	"idlegrid/agent/program"
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 // maxNames is the number of names in a list, before it only counts the rest.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 const (

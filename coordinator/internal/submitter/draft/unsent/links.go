@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/folders"
-	"idlegrid/jobs/manifest"
+	"idlegrid/coordinator/internal/submitter/draft/companions"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 )
 
 // maxLinks bounds the links whose targets are searched for companion files.
@@ -57,7 +57,7 @@ func (f *finder) checkLink(link string) {
 	if f.targets[dir] == nil {
 		f.targets[dir] = &cachedFS{FS: os.DirFS(dir), listings: map[string][]fs.DirEntry{}}
 	}
-	for _, companion := range manifest.Companions(f.targets[dir], []string{name})[name] {
+	for _, companion := range companions.Find(f.targets[dir], []string{name})[name] {
 		ending := companion[min(len(companion), len(name)-len(path.Ext(name))):]
 		if _, isSent := f.sent[strings.TrimSuffix(link, path.Ext(link))+ending]; !isSent {
 			f.add(Outside, filepath.Join(dir, companion), "beside the target of the link "+link)

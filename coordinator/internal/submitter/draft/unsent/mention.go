@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 // use is what a script probably does with a text.

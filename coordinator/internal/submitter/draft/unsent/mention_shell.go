@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/jobs/calls"
+	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs/region"
 )
 

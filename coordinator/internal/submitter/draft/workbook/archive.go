@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 // XML, which the library would take for the end of a sheet.
 func checkArchive(data []byte) error {
 	if !bytes.HasPrefix(data, []byte("PK")) {
-		return invalid("is an .xls workbook or has a password", saveHint)
+		return jobs.Fault("is an .xls workbook or has a password", saveHint)
 	}
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
@@ -37,7 +39,7 @@ func checkArchive(data []byte) error {
 		}
 	}
 	if !slices.ContainsFunc(archive.File, func(part *zip.File) bool { return strings.HasSuffix(strings.ToLower(part.Name), "workbook.xml") }) {
-		return invalid("is not an .xlsx workbook, but another zip file such as .ods, .xlsb or .numbers", saveHint)
+		return jobs.Fault("is not an .xlsx workbook, but another zip file such as .ods, .xlsb or .numbers", saveHint)
 	}
 	var c census
 	for _, part := range archive.File {

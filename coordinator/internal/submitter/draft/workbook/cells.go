@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/sheet"
+
 	"github.com/xuri/excelize/v2"
 	"golang.org/x/net/html/charset"
-
-	"idlegrid/jobs/manifest"
 )
 
 // cellXML is the part of a cell that the library does not pass on when it streams a sheet.
@@ -28,8 +28,8 @@ type cellXML struct {
 }
 
 // refineCells applies the formats to the numbers in a sheet's rows, and marks the formulas that were not calculated.
-func refineCells(f *excelize.File, sheet string, rows [][]string, formats []format) error {
-	part, err := sheetXML(f, sheet)
+func refineCells(f *excelize.File, sheetName string, rows [][]string, formats []format) error {
+	part, err := sheetXML(f, sheetName)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func refineCells(f *excelize.File, sheet string, rows [][]string, formats []form
 		}
 		if c.Formula != nil && (stale || cells[0] == "" && c.Type != "str") {
 			for i := range min(len(cells), c.formulaWidth(column)) {
-				cells[i] = manifest.UncalculatedCell(cells[i])
+				cells[i] = sheet.Uncalculated(cells[i])
 			}
 		}
 	})
@@ -95,7 +95,7 @@ func eachCell(part []byte, visit func(column, row int, c cellXML)) error {
 }
 
 // sheetXML returns the part of the archive that has a sheet's cells.
-func sheetXML(f *excelize.File, sheet string) ([]byte, error) {
+func sheetXML(f *excelize.File, sheetName string) ([]byte, error) {
 	parts, list := map[string][]byte{}, ""
 	f.Pkg.Range(func(key, value any) bool {
 		name := strings.ToLower(fmt.Sprint(key))
@@ -115,7 +115,7 @@ func sheetXML(f *excelize.File, sheet string) ([]byte, error) {
 	}
 	for _, s := range f.WorkBook.Sheets.Sheet {
 		for _, r := range relationships.All {
-			if s.Name != sheet || r.ID != s.ID {
+			if s.Name != sheetName || r.ID != s.ID {
 				continue
 			}
 			name, isAbsolute := strings.CutPrefix(strings.ToLower(strings.ReplaceAll(r.Target, `\`, "/")), "/")
@@ -127,7 +127,7 @@ func sheetXML(f *excelize.File, sheet string) ([]byte, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("the sheet %q has no content", sheet)
+	return nil, fmt.Errorf("the sheet %q has no content", sheetName)
 }
 
 func newDecoder(r io.Reader) *xml.Decoder {

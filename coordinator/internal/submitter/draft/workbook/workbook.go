@@ -1,5 +1,4 @@
-// Package workbook reads the cells of an .xlsx file as the text that a program expects. It is separate from package manifest
-// so that agents and the coordinator do not link the spreadsheet library.
+// Package workbook reads the cells of an .xlsx file as the text that a program expects.
 package workbook
 
 import (
@@ -18,8 +17,9 @@ import (
 // maxCells bounds the cells of a sheet, including the empty ones to the left of a value.
 const maxCells = 4_000_000
 
-// Read implements manifest.WorkbookReader. The default sheet is the first visible one. Formulas are not evaluated: a cell has
-// the value that was saved with it, and is marked with manifest.UncalculatedCell if that cannot be trusted.
+// Read returns the cells of a sheet, with row 1 first, and notes for the submitter. The default sheet is the first visible one.
+// Formulas are not evaluated: a cell has the value that was saved with it, and is marked with sheet.Uncalculated if that cannot be
+// trusted. The error is a jobs.Fault.
 func Read(data []byte, sheet string) (rows [][]string, notes []string, err error) {
 	if err := checkArchive(data); err != nil {
 		return nil, nil, err
@@ -68,9 +68,9 @@ func chooseSheet(f *excelize.File, wanted string) (sheet string, notes []string,
 	}
 	switch {
 	case len(visible) == 0:
-		return "", nil, invalid("has no visible sheet", saveHint)
+		return "", nil, jobs.Fault("has no visible sheet", saveHint)
 	case wanted != "":
-		return "", nil, invalid(fmt.Sprintf("has no sheet %q", yamlfile.Clip(wanted)), "its sheets are "+yamlfile.OneLine(strings.Join(visible, ", ")))
+		return "", nil, jobs.Fault(fmt.Sprintf("has no sheet %q", yamlfile.Clip(wanted)), "its sheets are "+yamlfile.OneLine(strings.Join(visible, ", ")))
 	case len(visible) > 1:
 		notes = []string{fmt.Sprintf("only the first sheet, %q, is read; for another, add sheet: %q to units", visible[0], visible[1])}
 	}
@@ -110,12 +110,8 @@ func readSheet(f *excelize.File, sheet string) (rows [][]string, hidden int, err
 
 const saveHint = `open it in a spreadsheet program, and save it as .xlsx without a password, or as "CSV UTF-8"`
 
-func invalid(message, hint string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s", message), "%s", hint)
-}
-
-func damaged(cause error) error { return invalid("is a damaged workbook: "+cause.Error(), saveHint) }
+func damaged(cause error) error { return jobs.Fault("is a damaged workbook: "+cause.Error(), saveHint) }
 
 func tooLarge(limit string) error {
-	return invalid("has more than "+limit+", which is the limit", `copy the table into a workbook of its own, or save it as "CSV UTF-8"`)
+	return jobs.Fault("has more than "+limit+", which is the limit", `copy the table into a workbook of its own, or save it as "CSV UTF-8"`)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/draft/workbook"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -130,8 +132,8 @@ func TestJobReadsASheet(t *testing.T) {
 	check(t, f.SetRowVisible("April", 4, false))
 	dir := t.TempDir()
 	check(t, os.WriteFile(filepath.Join(dir, "runs.xlsx"), save(t, f), 0o600))
-	load := func(units string) (*manifest.Spec, error) {
-		return manifest.Options{ReadWorkbook: workbook.Read}.Read(strings.NewReader("name: j\ncommand: e ${rate}\nunits: "+units), "job.yaml", dir)
+	load := func(units string) (*jobfile.Spec, error) {
+		return jobfiletest.Read("name: j\ncommand: e ${rate}\nunits: "+units, dir)
 	}
 	for _, test := range []struct{ units, month, note string }{
 		{"{table: runs.xlsx}", "March", `only the first sheet, "March", is read`},
@@ -171,7 +173,7 @@ func TestUncalculatedFormulas(t *testing.T) {
 		}), 0o600))
 		job := "name: j\ncommand: e ${" + test.column + "}\nunits: {table: runs.xlsx}"
 		var got string
-		if spec, err := (manifest.Options{ReadWorkbook: workbook.Read}).Read(strings.NewReader(job), "job.yaml", dir); err != nil {
+		if spec, err := jobfiletest.Read(job, dir); err != nil {
 			got = err.Error()
 		} else {
 			got = spec.Table.Columns[1].Values[0] + "; " + strings.Join(spec.Notes, "; ")

@@ -1,0 +1,161 @@
+// Package jobfile turns a job.yaml, or the Definition of a one-line job, into a Spec: a checked job with the files that it names, runs or
+// imports. deploy/docs/job-yaml.md describes the keys.
+//
+// Document.Load takes the steps in order. It reports all problems at once, each with its position and, if possible, a hint, and never
+// panics. It reads nothing outside the job's folder; see package jobdir.
+//
+// # Adding a kind of input
+//
+// Every file of the user enters a job here, through the fileSet in files.go:
+//
+//   - A new source of units, like files, table or split, is a method of unitLoader, and is listed in units.go. The code that reads its
+//     format belongs in package sheet.
+//   - A new way to name files, like inputs or stdin, is a method of commandLoader in command.go.
+//   - A new way to find files that the job does not name is a step of Document.Load, as imports and companions are.
+//
+// A new key also goes into Keys and schema.json.
+package jobfile
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
+	"idlegrid/jobs"
+	"idlegrid/jobs/jobdir"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/upload"
+	"idlegrid/jobs/yamlfile"
+)
+
+// Options are the parts of a job that come from its submitter, and never from its files.
+type Options struct {
+	// Allow lists the folders into which links in the job's folder may lead. Relative paths start at the current folder.
+	Allow []string
+	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
+	Functions map[string]string
+}
+
+// Loader has a job that lacks only the decision about the other files of its folder.
+type Loader struct {
+	*keyReader
+	fields    map[string]yamlfile.Field
+	files     *fileSet
+	templates *templateSet
+	scripts   *scriptLoader
+}
+
+// Load checks the job's keys, and everything that they name. Its error is of type yamlfile.Problems. The caller must close the Loader.
+func (d *Document) Load(o Options) (*Loader, error) {
+	var dir *jobdir.Dir
+	allowed, err := jobdir.Allow(o.Allow)
+	if err == nil {
+		dir, err = jobdir.Open(d.dir, allowed)
+	}
+	if err != nil {
+		return nil, yamlfile.Problems{{File: d.name, Message: err.Error()}}
+	}
+	keys := &keyReader{Reader: &yamlfile.Reader{File: d.name}, top: yamlfile.Field{Node: d.body}, dir: dir, table: &manifest.Table{}, spec: &Spec{
+		Recipe: upload.Recipe{
+			Dir: d.dir, Allowed: allowed, Sizes: map[string]int64{}, Checked: map[string]jobs.Digest{}, Executable: map[string]bool{},
+			Implicit: map[string]bool{}, CompanionOf: map[string]string{},
+		},
+		Support: map[string]executor.Support{}, entries: map[string]string{}, valueFiles: map[string]int64{}, called: map[string]bool{}, others: map[string]bool{},
+	}}
+	l := &Loader{keyReader: keys, files: &fileSet{keyReader: keys, shared: map[string]string{}, perUnit: map[string]bool{}}, templates: &templateSet{keyReader: keys}}
+	l.scripts = &scriptLoader{keyReader: keys, files: l.files, functions: o.Functions, isRead: map[string]bool{}}
+	var ok bool
+	if l.fields, ok = l.Fields(l.top, Keys()); ok {
+		if l.load(); len(l.Problems) == 0 {
+			return l, nil
+		}
+		_, _ = l.Finish(offer.Choice{}) // The remaining steps may find more problems.
+	}
+	l.Close()
+	return nil, l.Problems.Sorted()
+}
+
+// Close closes the job's folder.
+func (l *Loader) Close() { l.dir.Close() }
+
+func (l *Loader) load() {
+	f, j := l.fields, &l.spec.Job
+	settings, command := settingLoader{l.keyReader}, commandLoader{l.keyReader, l.files, l.templates}
+	j.Quorum, j.MinVersion, j.Name = 1, manifest.Version, settings.name(f["name"])
+	command.inputs(f["inputs"])
+	command.programOrCommand(f)
+	j.Env, l.spec.Stdin = command.env(f["env"]), command.stdin(f["stdin"])
+	j.Outputs, j.RequiredOutputs = settings.outputs(f["outputs"]), settings.outputs(f["required_outputs"])
+	j.Seed = l.optionalNumber(f["seed"], 0, 1, math.MaxUint64)
+	j.Units = (&unitLoader{l.keyReader, l.files, l.templates}).units(f["units"])
+	if l.templates.checkTemplates() {
+		(&unitFileLoader{l.keyReader, l.files, l.templates}).resolvePaths()
+		l.templates.checkShellScript(f["command"])
+	}
+	settings.load(f)
+	j.RestartFiles = settings.restartFiles(f["restart_files"], maps.Keys(l.files.shared))
+	command.combine(f["combine"])
+	(&packageLoader{l.keyReader, l.files}).load(f)
+	l.scripts.imports()
+	l.scripts.warnOfStdinName()
+	settings.reuse(f["reuse"])
+	l.files.addCompanions()
+	if f["send_folder"].Present() {
+		wanted, _ := l.Flag(f["send_folder"]) // A wrong value is among the problems.
+		l.spec.SendFolder = &wanted
+	}
+}
+
+// Spec returns the job so far. It has its settings, calls and Sources, but not its lists of inputs, its table or its folders.
+func (l *Loader) Spec() *Spec { return l.spec }
+
+// UnitFiles returns the files that some units lack, in any order. A split file has none, because its blocks are not files of the folder.
+func (l *Loader) UnitFiles() []string {
+	if l.spec.Split != nil || l.spec.Job.Units == 1 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(maps.Keys(l.files.perUnit)), func(name string) bool { return l.files.shared[name] != "" })
+}
+
+// Finish adds the chosen files of the job's folder, selects its folders, and returns the job. Its error is of type yamlfile.Problems.
+func (l *Loader) Finish(others offer.Choice) (*Spec, error) {
+	if others.SharesUnitFiles {
+		l.spec.Job.Features = append(l.spec.Job.Features, manifest.FeatureSharedUnitFiles)
+	}
+	if len(others.Files) > 0 && l.files.addOthers(others.Files) {
+		l.scripts.readOthers()
+		l.files.withinFileLimit(l.top)
+	}
+	l.scripts.noteUnfollowed()
+	l.scripts.numberReusedUnits()
+	(&folderLoader{l.keyReader, l.files, l.templates, l.scripts.scripts}).load(l.fields["folders"], others.Folders)
+	l.listFiles(l.fields["units"])
+	(&settingLoader{l.keyReader}).size(l.fields)
+	if len(l.Problems) > 0 {
+		return nil, l.Problems.Sorted()
+	}
+	return l.spec, nil
+}
+
+// listFiles moves the collected files and the unit table into the Spec.
+func (l *Loader) listFiles(units yamlfile.Field) {
+	s := l.spec
+	maps.DeleteFunc(l.files.perUnit, func(name string, _ bool) bool { return l.files.shared[name] != "" })
+	s.Inputs, s.UnitInputs = slices.Sorted(maps.Keys(l.files.shared)), slices.Sorted(maps.Keys(l.files.perUnit))
+	if !l.runsNative() {
+		clear(s.Executable) // File modes must not change the identity of a WebAssembly job.
+	}
+	if len(l.Problems) > 0 {
+		return
+	}
+	if len(l.table.Columns) > 0 || len(l.templates.paths) > 0 {
+		s.Table = l.table
+		if _, err := s.Table.EncodeWithin(tableLimit(len(s.UnitInputs))); err != nil {
+			l.Wrong(units, err.Error(), "move large values into input files, or split the job")
+		}
+	}
+	l.files.reportSkipped()
+	l.templates.noteForeignPlaceholders()
+}
