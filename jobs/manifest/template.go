@@ -24,6 +24,9 @@ func (v Values) Expand(text string) string {
 	return expanded
 }
 
+// Escape returns the template that expands to a text.
+func Escape(text string) string { return strings.ReplaceAll(text, "${", "$${") }
+
 // Check reports why Expand cannot expand a template. Its error reads as the rest of a sentence about the text.
 func (v Values) Check(text string) error {
 	_, err := expand(text, v.lookup)

@@ -32,7 +32,7 @@ func (d *Draft) Contents(build *upload.Build) sent.Job {
 			j.Variables = append(j.Variables, e.Path)
 		default:
 			j.Files = append(j.Files, sent.File{
-				Path: e.Path, Bytes: e.Bytes, Reason: e.Reason, Named: e.Origin == Named, Language: languages[e.Path], Concern: e.Concern,
+				Path: e.Path, Bytes: e.Bytes, Reason: e.Reason, Named: e.Origin == jobfile.Named, Language: languages[e.Path], Concern: e.Concern,
 			})
 		}
 	}

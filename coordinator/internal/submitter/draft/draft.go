@@ -38,7 +38,7 @@ type Entry struct {
 
 	// The fields below describe an entry that is sent.
 
-	Origin  Origin
+	Origin  jobfile.Origin
 	Concern string // see sent.File
 	Bytes   int64
 
@@ -46,16 +46,6 @@ type Entry struct {
 	MayBeOutput    string
 	CoversPassword bool
 }
-
-// Origin is the user's share in the decision to send an entry. A higher one overrules a lower.
-type Origin uint8
-
-// The origins.
-const (
-	Added   Origin = iota // by gridctl alone, as an imported module is
-	Matched               // by a folder, glob or list of values that the user has written, or with the job's own folder
-	Named                 // the user has written this very path
-)
 
 // GroupName returns the group of a confidential job, or "".
 func (d *Draft) GroupName() string { return d.Spec.Job.Group.NameOrEmpty() }

@@ -43,9 +43,9 @@ func (d *Draft) sentEntries(build *upload.Build) []Entry {
 		}
 	}
 	for _, v := range d.Spec.Job.Env {
-		e := Entry{Path: v.Name, Kind: unsent.Variable, Reason: "set by the job", Sent: true, Origin: Named}
+		e := Entry{Path: v.Name, Kind: unsent.Variable, Reason: "set by the job", Sent: true, Origin: jobfile.Named}
 		if function, isFunction := strings.CutPrefix(v.Name, calls.FunctionPrefix); isFunction {
-			e.Path, e.Reason, e.Origin = strings.TrimRight(function, "%")+"()", "a function of your shell", Added
+			e.Path, e.Reason, e.Origin = strings.TrimRight(function, "%")+"()", "a function of your shell", jobfile.Added
 		}
 		if !jobfile.IsPlaceholder(v.Value) {
 			entries = append(entries, e)
@@ -61,8 +61,7 @@ func (d *Draft) fileEntries(build *upload.Build) []Entry {
 			entries = append(entries, contentsOf(wheel)...)
 			continue
 		}
-		reason, origin := causeOf(source)
-		e := Entry{Path: source.Path, Kind: unsent.File, Reason: unique.Make(reason).Value(), Sent: true, Origin: origin, Bytes: source.Size}
+		e := Entry{Path: source.Path, Kind: unsent.File, Reason: unique.Make(source.Reason).Value(), Sent: true, Origin: source.Origin, Bytes: source.Size}
 		if path.Base(e.Path) != "desktop.ini" && winpath.IsHidden(folder, e.Path) { // Explorer writes that file.
 			e.Concern = "it is hidden"
 		}
@@ -78,31 +77,9 @@ func (d *Draft) fileEntries(build *upload.Build) []Entry {
 	return entries
 }
 
-func causeOf(s jobfile.Source) (reason string, _ Origin) {
-	switch {
-	case s.Kind == jobfile.SourceImported:
-		return "imported by a script", Added
-	case s.Kind == jobfile.SourceCalled:
-		return "run or sourced by the job", Added
-	case s.Kind == jobfile.SourceCompanion:
-		return "a companion of another file", Added
-	case s.Kind == jobfile.SourceOther:
-		return "in the job's folder", Matched
-	case s.Kind == jobfile.SourceValues:
-		return "its rows are the units' values", Named
-	case s.Kind == jobfile.SourceSplit:
-		return "split into the units' blocks", Named
-	case s.Entry == s.Path:
-		return "named in the job", Named
-	case s.Entry == "." || strings.HasPrefix(s.Path, s.Entry+"/"):
-		return "in the folder " + s.Entry, Matched
-	}
-	return "matches " + s.Entry, Matched
-}
-
 func (d *Draft) folderEntry(name string) Entry {
 	if reason := d.Spec.FolderReasons[name]; reason != "" {
 		return Entry{Path: name, Kind: unsent.Folder, Reason: reason, Sent: true}
 	}
-	return Entry{Path: name, Kind: unsent.Folder, Reason: "named in the job", Sent: true, Origin: Named}
+	return Entry{Path: name, Kind: unsent.Folder, Reason: "named in the job", Sent: true, Origin: jobfile.Named}
 }

@@ -24,7 +24,7 @@ func ParseEnv(flags []string) (env []manifest.EnvVar, err error) {
 			if name == "" || hasValue && name != names || !utf8.ValidString(name+value) {
 				return nil, jobs.Errorf(jobs.Invalid, "--env %.40q: expected NAME or NAME=VALUE, in UTF-8", names)
 			}
-			env = manifest.SetVariable(env, manifest.EnvVar{Name: name, Value: strings.ReplaceAll(value, "${", "$${")})
+			env = manifest.SetVariable(env, manifest.EnvVar{Name: name, Value: manifest.Escape(value)})
 		}
 	}
 	return env, nil

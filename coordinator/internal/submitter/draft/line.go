@@ -19,17 +19,15 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-const (
-	// lineFile is the file name in the problems of a Line.
-	lineFile = "the command"
-)
+// lineFile is the file name in the problems of a Line.
+const lineFile = "the command"
 
 // Line is a one-line job in the current folder.
 type Line struct {
 	// Definition is the job as it was typed. Prepare adds the functions and packages that it finds.
 	Definition jobfile.Definition
 	// Causes has the files and folders that the line sends, by path.
-	Causes map[string]Cause
+	Causes map[string]jobfile.Cause
 	// Arguments has those of them that the command or its values name, without those of --input.
 	Arguments map[string]bool
 	// Excluded has the patterns of options such as --exclude.
@@ -52,12 +50,6 @@ type Line struct {
 	PackagesDir     string
 	ReplacePackages bool
 	Backups         *undo.Backups // optional; saves the files that ReplacePackages overwrites
-}
-
-// Cause is the part of a line that sends a file or folder.
-type Cause struct {
-	Reason string
-	Origin Origin
 }
 
 // complete copies into the definition the functions that its scripts call.
@@ -87,7 +79,7 @@ func (l *Line) Listed() sent.Job {
 	for _, name := range l.Definition.Inputs {
 		info, err := os.Stat(name)
 		if cause, isKnown := l.Causes[name]; isKnown && err == nil && !info.IsDir() {
-			j.Files = append(j.Files, sent.File{Path: name, Reason: cause.Reason, Named: cause.Origin == Named})
+			j.Files = append(j.Files, sent.File{Path: name, Reason: cause.Reason, Named: cause.Origin == jobfile.Named})
 		}
 	}
 	return j
@@ -95,7 +87,7 @@ func (l *Line) Listed() sent.Job {
 
 // explain replaces the reason of a listed file by that from the command line. entry is the one in inputs that sends the file.
 func (l *Line) explain(e *Entry, entry string) {
-	if cause, isKnown := l.Causes[e.Path]; isKnown && (cause.Origin != Added || entry == e.Path) {
+	if cause, isKnown := l.Causes[e.Path]; isKnown && (cause.Origin != jobfile.Added || entry == e.Path) {
 		e.Reason, e.Origin = cause.Reason, cause.Origin
 	} else if e.Path == l.PipedFile {
 		e.Path = "standard input"
@@ -105,9 +97,9 @@ func (l *Line) explain(e *Entry, entry string) {
 // valueFileEntries returns the files of values that are not among some entries. Several do not count as named, because the user's shell may
 // have expanded a glob.
 func (l *Line) valueFileEntries(files []Entry) (others []Entry) {
-	origin := Named
+	origin := jobfile.Named
 	if len(l.ValueFiles) > 1 {
-		origin = Matched
+		origin = jobfile.Matched
 	}
 	for name, size := range l.ValueFiles {
 		if !slices.ContainsFunc(files, func(e Entry) bool { return e.Path == name }) {

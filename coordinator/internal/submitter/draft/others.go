@@ -57,7 +57,7 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, loader *jobfile.Loader, o 
 		Reuses:  job.Job.Reuses(), IsLocal: o.Purpose == RunHere,
 	}
 	for source := range job.Sources(nil) {
-		if source.Kind != jobfile.SourceValues { // The units get its rows, but not the file.
+		if !source.IsValues() {
 			j.Sent = append(j.Sent, source.Path)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/draft"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -62,7 +63,7 @@ func Select(ctx context.Context, client *gridclient.Client, build *upload.Build,
 func ProjectOf(d *draft.Draft, build *upload.Build) *reuse.Project {
 	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: results.UserWritten()}
 	for _, e := range d.Entries {
-		if e.Kind == unsent.Folder && e.Origin == draft.Named {
+		if e.Kind == unsent.Folder && e.Origin == jobfile.Named {
 			project.NamedFolders = append(project.NamedFolders, e.Path)
 		}
 	}

@@ -1,6 +1,7 @@
 package folders
 
 import (
+	"iter"
 	"path"
 	"strings"
 )
@@ -13,15 +14,21 @@ func AddWithParents(set map[string]bool, dir string) {
 	}
 }
 
-// AddParents is AddWithParents for the folder of a file.
-func AddParents(set map[string]bool, file string) {
-	AddWithParents(set, file[:max(strings.LastIndexByte(file, '/'), 0)]) // This is faster than path.Dir.
-}
-
 // IsInside reports whether a set has a clean path or one of its parents.
 func IsInside(name string, set map[string]bool) bool {
 	for !set[name] && name != path.Dir(name) {
 		name = path.Dir(name)
 	}
 	return set[name]
+}
+
+// ParentsOf returns the folders that have one of some files at any depth.
+func ParentsOf(files ...iter.Seq[string]) map[string]bool {
+	found := map[string]bool{}
+	for _, names := range files {
+		for name := range names {
+			AddWithParents(found, name[:max(strings.LastIndexByte(name, '/'), 0)]) // This is faster than path.Dir.
+		}
+	}
+	return found
 }

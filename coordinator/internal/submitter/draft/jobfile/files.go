@@ -66,12 +66,6 @@ func (l *fileSet) withinFileLimit(f yamlfile.Field) bool {
 	return false
 }
 
-// cannotSend adds the risk of a file that the job needs without naming it. kind is a phrase such as "the imported module".
-func (l *fileSet) cannotSend(kind, name string, err error) {
-	risk := notice.MissingFile.About(name).Newf("%s %s %v, so it is not sent", kind, name, err)
-	l.spec.Notices = append(l.spec.Notices, risk.WithHint(jobs.HintOf(err)))
-}
-
 // maxSearchedInputs bounds the bytes of shared inputs that are searched for a variable.
 const maxSearchedInputs = 64 << 20
 
@@ -154,17 +148,6 @@ func (l *fileSet) newFileCheck() func(name string) bool {
 	}
 }
 
-func (l *fileSet) addImport(name string) {
-	if l.isSent(name) {
-		return
-	}
-	if err := l.checkFile(name); err != nil {
-		l.cannotSend("the imported module", name, err)
-		return
-	}
-	l.shared[name], l.spec.Implicit[name], l.spec.Imports = "an import", true, append(l.spec.Imports, name)
-}
-
 // mayLackScripts reports whether the job's folder has a script that is not sent, or is too large to tell.
 func (l *fileSet) mayLackScripts() (mayLack bool) {
 	const maxFolders = 1000
@@ -199,7 +182,22 @@ func (l *fileSet) addOthers(names []string) bool {
 			l.fault(l.top, name, err)
 			return false
 		}
-		l.shared[name], l.spec.Implicit[name], l.spec.others[name] = "the job's folder", true, true
+		l.shared[name], l.spec.Implicit[name], l.spec.causes[name] = "the job's folder", true, asOther
 	}
+	return true
+}
+
+// addImplicit records a file that the job needs without naming it, and reports whether it is new and can be sent. kind is a phrase such as
+// "the imported module". The caller decides which units get the file.
+func (l *fileSet) addImplicit(name, kind string, cause Cause) bool {
+	if l.isSent(name) {
+		return false
+	}
+	if err := l.checkFile(name); err != nil {
+		risk := notice.MissingFile.About(name).Newf("%s %s %v, so it is not sent", kind, name, err)
+		l.spec.Notices = append(l.spec.Notices, risk.WithHint(jobs.HintOf(err)))
+		return false
+	}
+	l.spec.Implicit[name], l.spec.causes[name] = true, cause
 	return true
 }

@@ -17,10 +17,11 @@ func (l *fileSet) addCompanions() {
 	if len(found) == 0 {
 		return
 	}
+	add := func(name string) bool { return l.addImplicit(name, "the companion file", asCompanion) }
 	owners, separated := slices.Sorted(maps.Keys(found)), l.separatedCompanions(found)
 	for _, owner := range owners { // Shared files go first, because their companions need no entry for each unit.
 		for _, name := range found[owner] {
-			if l.shared[owner] != "" && l.addCompanion(name) {
+			if l.shared[owner] != "" && add(name) {
 				l.shared[name] = "a companion file"
 				if l.spec.Job.Reuses() { // Unlike an imported module, it must not change the seeds.
 					l.spec.CompanionOf[name] = manifest.WithoutExtension(owner)
@@ -30,25 +31,12 @@ func (l *fileSet) addCompanions() {
 	}
 	for _, owner := range owners {
 		for _, name := range found[owner] {
-			if l.shared[owner] == "" && l.shared[name] == "" && (l.addCompanion(name) || separated[name] || l.spec.Implicit[name]) {
+			if l.shared[owner] == "" && l.shared[name] == "" && (add(name) || separated[name] || l.spec.Implicit[name]) {
 				l.perUnit[name], l.spec.CompanionOf[name] = true, manifest.WithoutExtension(owner)
 			}
 		}
 	}
 	l.withinFileLimit(l.top)
-}
-
-// addCompanion reports whether a file is new to the job, and can be sent.
-func (l *fileSet) addCompanion(name string) bool {
-	if l.shared[name] != "" || l.perUnit[name] {
-		return false
-	}
-	if err := l.checkFile(name); err != nil {
-		l.cannotSend("the companion file", name, err)
-		return false
-	}
-	l.spec.Implicit[name] = true
-	return true
 }
 
 // separatedCompanions returns the companions that job.yaml sends to some units, but not to every unit that gets their file.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs"
 	"idlegrid/jobs/yamlfile"
 )
@@ -108,9 +109,7 @@ func (l *fileSet) noteSkipped(item yamlfile.Field, names []string, reason string
 func (l *fileSet) reportSkipped() {
 	sent := map[string]bool{}
 	for _, name := range slices.Concat(l.spec.Inputs, l.spec.UnitInputs, l.spec.Job.Folders) {
-		for ; name != "." && !sent[name]; name = path.Dir(name) {
-			sent[name] = true
-		}
+		folders.AddWithParents(sent, name)
 	}
 	for _, s := range l.skipped {
 		slices.Sort(s.names)

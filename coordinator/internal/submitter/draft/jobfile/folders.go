@@ -67,7 +67,7 @@ func (l *folderLoader) selectFolders(job folders.Job) {
 		job.Room -= folders.Size(name)
 	}
 	job.Room = min(job.Room, manifest.MaxSize-manifestReserve-size)
-	job.Command, job.Scripts, job.HasInputs = l.commandCode(), l.code, l.foldersWithInputs()
+	job.Command, job.Scripts, job.HasInputs = l.commandCode(), l.code, folders.ParentsOf(maps.Keys(l.files.shared), maps.Keys(l.files.perUnit))
 	for _, c := range l.table.Columns {
 		job.Values = append(job.Values, c.Values)
 	}
@@ -103,17 +103,6 @@ func (l *folderLoader) commandCode() folders.Code {
 		}
 	}
 	return folders.Code{Text: strings.Join(slices.Concat(words, j.Outputs, j.RequiredOutputs, j.RestartFiles), "\n"), Shell: strings.Join(commands, "\n")}
-}
-
-// foldersWithInputs returns the folders that have an input at any depth.
-func (l *folderLoader) foldersWithInputs() map[string]bool {
-	found := map[string]bool{}
-	for _, names := range []func(func(string) bool){maps.Keys(l.files.shared), maps.Keys(l.files.perUnit)} {
-		for name := range names {
-			folders.AddParents(found, name)
-		}
-	}
-	return found
 }
 
 func (l *folderLoader) checkFolderName(item yamlfile.Field, name string) bool {

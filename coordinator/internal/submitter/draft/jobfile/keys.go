@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -126,4 +127,17 @@ func (l *keyReader) missing(name, hint string) {
 	p := yamlfile.At(l.top.Node, "missing")
 	p.Field, p.Hint = name, hint
 	l.Add(p)
+}
+
+// optional reads a key with one value. An error of parse starts with "expected", and its hint overrules the given one.
+func (l *keyReader) optional[T any](f yamlfile.Field, otherwise T, parse func(string) (T, error), hint string) T {
+	if !f.Present() {
+		return otherwise
+	}
+	text, ok := l.Text(f)
+	value, err := parse(text)
+	if ok && err != nil {
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", "+err.Error(), cmp.Or(jobs.HintOf(err), hint))
+	}
+	return value
 }

@@ -62,7 +62,7 @@ func (d *Document) Load(o Options) (*Loader, error) {
 			Dir: d.dir, Allowed: allowed, Sizes: map[string]int64{}, Checked: map[string]jobs.Digest{}, Executable: map[string]bool{},
 			Implicit: map[string]bool{}, CompanionOf: map[string]string{},
 		},
-		Support: map[string]executor.Support{}, entries: map[string]string{}, valueFiles: map[string]int64{}, called: map[string]bool{}, others: map[string]bool{},
+		Support: map[string]executor.Support{}, entries: map[string]string{}, valueFiles: map[string]int64{}, causes: map[string]Cause{},
 	}}
 	l := &Loader{keyReader: keys, files: &fileSet{keyReader: keys, shared: map[string]string{}, perUnit: map[string]bool{}}, templates: &templateSet{keyReader: keys}}
 	l.scripts = &scriptLoader{keyReader: keys, files: l.files, functions: o.Functions, isRead: map[string]bool{}}

@@ -148,7 +148,7 @@ func (l *packageLoader) load(f map[string]yamlfile.Field) {
 func (l *packageLoader) wheelSources(paths []string) (sources []Source) {
 	for _, local := range slices.Compact(slices.Sorted(slices.Values(paths))) {
 		if info, err := os.Stat(local); err == nil {
-			sources = append(sources, Source{l.nameOf(local), info.Size(), SourceListed, l.nameOf(local)})
+			sources = append(sources, Source{l.nameOf(local), info.Size(), asNamed, l.nameOf(local)})
 		}
 	}
 	return sources

@@ -40,7 +40,9 @@ func (l *scriptLoader) imports() {
 	loaded := project.LoadedBy(list.Calls...)
 	loaded = append(loaded, project.LoadedBy(l.scriptsNamedIn(append(l.shellTexts(), l.scriptText.String()))...)...)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
-		l.files.addImport(name)
+		if l.files.addImplicit(name, "the imported module", asImport) {
+			l.files.shared[name], l.spec.Imports = "an import", append(l.spec.Imports, name)
+		}
 	}
 	l.checkCalledScripts(list.Calls)
 	slices.Sort(l.spec.Scripts)
@@ -93,12 +95,12 @@ func (l *scriptLoader) checkCalledScripts(list []calls.Call) {
 		if c.IsExecuted { // Files on Windows have no such bit.
 			l.spec.Executable[c.Script] = true
 		}
-		if !l.spec.called[c.Script] && (c.IsExecuted || c.Language == calls.Shell) {
+		if l.spec.causes[c.Script] != asCalled && (c.IsExecuted || c.Language == calls.Shell) {
 			if err := l.files.checkRunnable(c.Script, false); err != nil {
 				l.note("%s %v: %s", c.Script, err, jobs.HintOf(err))
 			}
 		}
-		l.spec.called[c.Script] = true
+		l.spec.causes[c.Script] = asCalled
 	}
 }
 

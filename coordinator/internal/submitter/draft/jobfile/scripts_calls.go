@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"strconv"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs/manifest"
@@ -34,7 +33,7 @@ func (l *scriptLoader) addFunctions(names []string) {
 	for _, name := range names {
 		variable := calls.FunctionVariable(name)
 		if !j.HasVariable(variable) {
-			j.Env = manifest.SetVariable(j.Env, manifest.EnvVar{Name: variable, Value: strings.ReplaceAll(l.functions[variable], "${", "$${")})
+			j.Env = manifest.SetVariable(j.Env, manifest.EnvVar{Name: variable, Value: manifest.Escape(l.functions[variable])})
 		}
 	}
 }

@@ -68,5 +68,5 @@ func (l *scriptLoader) code() string {
 		lines = append(lines, v.Value)
 	}
 	// A script has no placeholders, so its ${ is escaped as in job.yaml.
-	return strings.Join(append(lines, strings.ReplaceAll(l.scriptText.String(), "${", "$${")), "\n")
+	return strings.Join(append(lines, manifest.Escape(l.scriptText.String())), "\n")
 }

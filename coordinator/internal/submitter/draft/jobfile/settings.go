@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
-	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -35,17 +32,19 @@ const minKeep = time.Minute
 // load needs the job's runtime and its number of units.
 func (l *settingLoader) load(f map[string]yamlfile.Field) {
 	j := &l.spec.Job
-	j.Bundle = l.bundle(f["bundle"], j.Units)
+	forOneShard := min(max(1, (j.Units+manifest.ShardBundles-1)/manifest.ShardBundles), manifest.MaxBundle)
+	j.Bundle = uint32(l.optionalNumber(f["bundle"], forOneShard, 1, manifest.MaxBundle))
 	j.Memory, j.MemoryCeiling = l.memory(f["memory"])
-	j.Timeout, j.TimeoutIsDefault = l.timeout(f["timeout"]), !f["timeout"].Present()
-	j.Checkpoint = l.checkpoint(f["checkpoint"])
+	j.Timeout, j.TimeoutIsDefault = l.optional(f["timeout"], manifest.MaxTimeout, parseTimeout, "write timeout: 10m"), !f["timeout"].Present()
+	j.Checkpoint = l.optional(f["checkpoint"], 0, parseCheckpoint, "write checkpoint: 2m")
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, manifest.MaxRetries))
 	j.SuccessCodes = l.successCodes(f["success_codes"])
-	l.spec.Keep, l.spec.KeepIsDefault = l.keep(f["keep"]), !f["keep"].Present()
-	j.Priority = l.priority(f["priority"])
-	j.MaxFailures = l.maxFailures(f["max_failures"])
+	l.spec.Keep, l.spec.KeepIsDefault = l.optional(f["keep"], defaultLifetime, parseKeep, "write keep: 14d"), !f["keep"].Present()
+	j.Priority = l.optional(f["priority"], 0, parsePriority, "higher runs first; the default is 0")
+	j.MaxFailures = l.optional(f["max_failures"], 0, parseMaxFailures, "max_failures: 1 holds the job at its first failed unit")
 	j.Copies = l.copies(f["copies"])
-	j.VerifyPercent, j.Tolerance = l.verify(f["verify"]), l.compare(f["compare"])
+	j.VerifyPercent = l.optional(f["verify"], 0, ParsePercent, "write verify: 2%, or leave the key out to verify nothing")
+	j.Tolerance = l.compare(f["compare"])
 	l.group(f["group"])
 	l.acceptRisks(f["accept_risks"])
 }
@@ -60,14 +59,6 @@ func (l *settingLoader) name(f yamlfile.Field) string {
 		l.Wrong(f, fmt.Sprintf("is %q, expected %s", yamlfile.Clip(name), manifest.NameRule), "")
 	}
 	return name
-}
-
-// bundle is by default 1, or what makes the job one shard.
-func (l *settingLoader) bundle(f yamlfile.Field, units uint64) uint32 {
-	if !f.Present() {
-		return uint32(min(max(1, (units+manifest.ShardBundles-1)/manifest.ShardBundles), manifest.MaxBundle))
-	}
-	return uint32(l.Number(f, 1, manifest.MaxBundle))
 }
 
 func (l *settingLoader) successCodes(f yamlfile.Field) []uint32 {
@@ -114,94 +105,6 @@ func (l *settingLoader) memory(f yamlfile.Field) (limit, ceiling uint64) {
 	return size, 0
 }
 
-// ParseMemory parses a memory limit such as 1.5GB. A size of at least one page (64 KiB) is rounded up to whole pages.
-func ParseMemory(text string) (uint64, error) {
-	size, err := quantity.ParseSize(text)
-	if size < manifest.Page {
-		return uint64(size), err
-	}
-	return (uint64(size) + manifest.Page - 1) / manifest.Page * manifest.Page, nil
-}
-
-func (l *settingLoader) timeout(f yamlfile.Field) time.Duration {
-	if !f.Present() {
-		return manifest.MaxTimeout
-	}
-	text, ok := l.Text(f)
-	if !ok {
-		return 0
-	}
-	d, err := quantity.ParseDuration(text)
-	if err != nil || d < time.Millisecond || d > manifest.MaxTimeout {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1ms to 24h", cmp.Or(jobs.HintOf(err), "write timeout: 10m"))
-	}
-	return d.Truncate(time.Millisecond)
-}
-
-// checkpoint is 0 for the default, however that is written.
-func (l *settingLoader) checkpoint(f yamlfile.Field) time.Duration {
-	if !f.Present() {
-		return 0
-	}
-	text, ok := l.Text(f)
-	if !ok {
-		return 0
-	}
-	d, err := quantity.ParseDuration(text)
-	switch d = d.Truncate(time.Millisecond); {
-	case err != nil || d != 0 && d < manifest.MinCheckpoint || d > manifest.MaxCheckpoint:
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1s to 24h, or 0 for no checkpoints", cmp.Or(jobs.HintOf(err), "write checkpoint: 2m"))
-		return 0
-	case d == 0:
-		return manifest.NoCheckpoint
-	case d == manifest.DefaultCheckpoint:
-		return 0
-	}
-	return d
-}
-
-func (l *settingLoader) keep(f yamlfile.Field) time.Duration {
-	if !f.Present() {
-		return defaultLifetime
-	}
-	text, ok := l.Text(f)
-	if !ok {
-		return 0
-	}
-	d, err := quantity.ParseDuration(text)
-	if err != nil || d < minKeep || d > manifest.MaxKeep {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected days or a duration from 1m to 30d", cmp.Or(jobs.HintOf(err), "write keep: 14d"))
-	}
-	return d.Truncate(time.Second)
-}
-
-func (l *settingLoader) priority(f yamlfile.Field) int32 {
-	if !f.Present() {
-		return 0
-	}
-	text, ok := l.Text(f)
-	n, err := strconv.ParseInt(text, 10, 32)
-	if ok && (err != nil || n < -manifest.MaxPriority || n > manifest.MaxPriority) {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a whole number from -100 to 100", "higher runs first; the default is 0")
-	}
-	return int32(n)
-}
-
-func (l *settingLoader) maxFailures(f yamlfile.Field) int64 {
-	if !f.Present() {
-		return 0
-	}
-	text, ok := l.Text(f)
-	if text == "unlimited" {
-		return manifest.NoFailureLimit
-	}
-	n, err := quantity.ParseCount(text)
-	if ok && (err != nil || n < 1 || n > manifest.MaxUnits) {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a whole number from 1, or unlimited", "max_failures: 1 holds the job at its first failed unit")
-	}
-	return int64(n)
-}
-
 func (l *settingLoader) copies(f yamlfile.Field) int32 {
 	if !f.Present() {
 		return 0
@@ -246,10 +149,6 @@ func (l *settingLoader) group(f yamlfile.Field) {
 	}
 }
 
-func (l *settingLoader) verify(f yamlfile.Field) float64 {
-	return l.decimal(f, ParsePercent, "write verify: 2%, or leave the key out to verify nothing")
-}
-
 func (l *settingLoader) compare(f yamlfile.Field) float64 {
 	const hint = "write compare: {tolerance: 1e-9}"
 	if !f.Present() {
@@ -259,40 +158,7 @@ func (l *settingLoader) compare(f yamlfile.Field) float64 {
 	if ok && !fields["tolerance"].Present() {
 		l.Wrong(f, "has no tolerance", hint)
 	}
-	return l.decimal(fields["tolerance"], ParseTolerance, hint)
-}
-
-// decimal parses an optional field, whose default is 0.
-func (l *settingLoader) decimal(f yamlfile.Field, parse func(string) (float64, error), hint string) float64 {
-	if !f.Present() {
-		return 0
-	}
-	text, ok := l.Text(f)
-	value, err := parse(text)
-	if ok && err != nil {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", "+err.Error(), hint)
-	}
-	return value
-}
-
-// ParsePercent parses a share such as "2%" or "0.5 %", above 0 and up to 100.
-func ParsePercent(text string) (float64, error) {
-	number, hasSign := strings.CutSuffix(strings.TrimSpace(text), "%")
-	number = strings.TrimSpace(number)
-	percent, err := strconv.ParseFloat(number, 64)
-	if !hasSign || err != nil || strings.Trim(number, "0123456789.") != "" || percent <= 0 || percent > 100 {
-		return 0, jobs.Errorf(jobs.Invalid, "expected a percentage above 0 and up to 100, such as 2%% or 0.5%%")
-	}
-	return percent, nil
-}
-
-// ParseTolerance parses a relative difference such as 1e-9.
-func ParseTolerance(text string) (float64, error) {
-	tolerance, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-	if err != nil || !manifest.IsValidTolerance(tolerance) {
-		return 0, jobs.Errorf(jobs.Invalid, "expected a number from 0 to below 1, such as 1e-9 or 0.001")
-	}
-	return tolerance, nil
+	return l.optional(fields["tolerance"], 0, ParseTolerance, hint)
 }
 
 // acceptRisks reads the key accept_risks. A job.yaml may come from another person, so it cannot allow private data to be sent.

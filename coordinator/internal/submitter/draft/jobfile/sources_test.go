@@ -17,12 +17,12 @@ func TestSources(t *testing.T) {
 		t.Fatal(err)
 	}
 	for job, sources := range map[string][]Source{
-		"command: python fit.py\nstdin: list\nunits: 1":            {{"fit.py", 10, SourceListed, "fit.py"}, {"lib.py", 2, SourceImported, ""}, {"list", 2, SourceListed, "list"}},
-		"command: cat\ninputs: [data, data/b]\nunits: 1":           {{"data/a", 2, SourceListed, "data"}, {"data/b", 2, SourceListed, "data/b"}},
-		"command: cat\nunits: {files: '*.db'}":                     {{"x.db", 2, SourceListed, "*.db"}, {"x.db-wal", 2, SourceCompanion, ""}},
-		"command: cat\ninputs: data/${line}\nunits: {lines: list}": {{"data/a", 2, SourceListed, "data/${line}"}, {"list", 2, SourceValues, "list"}},
-		"command: cat\nenvironment: requirements.txt\nunits: 1":    {{"a.whl", 2, SourceListed, "a.whl"}},
-		"command: cat\nunits: {split: list, header: 0}":            {{"list", 2, SourceSplit, "list"}},
+		"command: python fit.py\nstdin: list\nunits: 1":            {{"fit.py", 10, asNamed, "fit.py"}, {"lib.py", 2, asImport, ""}, {"list", 2, asNamed, "list"}},
+		"command: cat\ninputs: [data, data/b]\nunits: 1":           {{"data/a", 2, Cause{"in the folder data", Matched}, "data"}, {"data/b", 2, asNamed, "data/b"}},
+		"command: cat\nunits: {files: '*.db'}":                     {{"x.db", 2, Cause{"matches *.db", Matched}, "*.db"}, {"x.db-wal", 2, asCompanion, ""}},
+		"command: cat\ninputs: data/${line}\nunits: {lines: list}": {{"data/a", 2, Cause{"matches data/${line}", Matched}, "data/${line}"}, {"list", 2, asValues, "list"}},
+		"command: cat\nenvironment: requirements.txt\nunits: 1":    {{"a.whl", 2, asNamed, "a.whl"}},
+		"command: cat\nunits: {split: list, header: 0}":            {{"list", 2, asBlocks, "list"}},
 	} {
 		spec, err := Finished(Read(strings.NewReader("name: a\n"+job), "job.yaml", dir))
 		if err != nil {

@@ -43,8 +43,7 @@ type Spec struct {
 	// Info describes routine decisions, such as the header of a split file. They are not warnings.
 	Info []string
 
-	others      map[string]bool   // the files that go with the rest of the folder
-	called      map[string]bool   // those of Imports that a command runs or sources
+	causes      map[string]Cause  // of the files in Implicit
 	entries     map[string]string // see Source.Entry
 	valueFiles  map[string]int64  // the sizes of the files whose rows or lines are the units' values
 	environment *specEnvironment  // nil: no packages

@@ -12,7 +12,6 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/upload"
 	"idlegrid/jobs/yamlfile"
 )
@@ -30,7 +29,8 @@ func splitKeys() []string { return []string{"block", "records", "header"} }
 func (l *unitLoader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
 	f, problems := keys["split"], len(l.Problems)
 	name, _ := l.path(f)
-	s := sheet.Splitter{Size: l.blockSize(keys["block"]), Records: int64(l.optionalNumber(keys["records"], 0, 1, math.MaxInt64)), Header: -1}
+	size := l.optional(keys["block"], defaultBlock, parseBlockSize, "write block: 16MiB")
+	s := sheet.Splitter{Size: size, Records: int64(l.optionalNumber(keys["records"], 0, 1, math.MaxInt64)), Header: -1}
 	if keys["header"].Present() {
 		s.Header = int(l.Number(keys["header"], 0, sheet.MaxHeader))
 	}
@@ -72,18 +72,6 @@ func (l *unitLoader) deliverBlock(f yamlfile.Field) {
 	if (hasPlaceholder || l.table.Stdin != block.text) && !slices.Contains(l.table.Inputs, block.text) {
 		l.templates.unitInput(block)
 	}
-}
-
-func (l *unitLoader) blockSize(f yamlfile.Field) int64 {
-	if !f.Present() {
-		return defaultBlock
-	}
-	text, ok := l.Text(f)
-	size, err := quantity.ParseSize(text)
-	if ok && (err != nil || size < 1 || size > manifest.MaxFile/2) {
-		l.Wrong(f, fmt.Sprintf("is %s, expected a size of up to %d MiB", yamlfile.Describe(f.Node), manifest.MaxFile>>21), cmp.Or(jobs.HintOf(err), "write block: 16MiB"))
-	}
-	return size
 }
 
 // cutFile finds the blocks of a file, and returns their names.

@@ -144,17 +144,8 @@ func (c *chooser) send(chosen survey) survey {
 
 // completeFolders returns the visible folders that have no offered file outside a sorted list. The others would wrongly look empty.
 func (c *chooser) completeFolders(paths []string) []string {
-	isIncomplete := foldersOf(pathsOf(c.filesOutside(paths)))
+	isIncomplete := folders.ParentsOf(slices.Values(pathsOf(c.filesOutside(paths))))
 	return slices.DeleteFunc(slices.Clone(c.all.folders), func(dir string) bool { return isIncomplete[dir] })
-}
-
-// foldersOf returns the folders that have some files at any depth.
-func foldersOf(files []string) map[string]bool {
-	found := map[string]bool{}
-	for _, name := range files {
-		folders.AddParents(found, name)
-	}
-	return found
 }
 
 // filesOutside returns the files of the whole offer that a sorted list lacks.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/results"
 )
 
@@ -41,7 +42,7 @@ func openProject(j *Job) (*project, error) {
 		dir, base := path.Split(lookupKey(name))
 		p.sent[dir] = append(p.sent[dir], base)
 	}
-	p.sentFolders = foldersOf(slices.Collect(maps.Keys(p.sent)))
+	p.sentFolders = folders.ParentsOf(maps.Keys(p.sent))
 	return p, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/jobs/jobdir"
 )
 
 // The limits of an offer, and of the search for it.
@@ -184,7 +185,7 @@ func (s *search) examine(name string, e fs.DirEntry, isBehindLink bool) {
 		} else {
 			s.visit(name, isBehindLink)
 		}
-	case e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // A junction of Windows is irregular.
+	case jobdir.MayBeLink(e):
 		s.examineLink(name, isBehindLink)
 	default:
 		s.examineFile(name)

@@ -69,7 +69,7 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 		c.env, c.numbered = append(c.env, manifest.EnvVar{Name: "PARALLEL_SEQ", Value: "${unit}"}), true
 	}
 	text, err := insertVariables(script)
-	c.argv = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}
+	c.argv = []string{"bash", "-c", manifest.Escape(c.unsetAbsent(v) + text)}
 	c.words, _ = readScript(script, c.env)
 	c.inFunctions = functionWords(functions)
 	return c, cmp.Or(err, checkEvaluation(line, v))
@@ -96,7 +96,7 @@ func listOfCommands(scripts manifest.Column) *command {
 func (c *command) substitute(line string, v *values) (template, script string, err error) {
 	literals := replacement.Split(line, -1)
 	for i, match := range append(replacement.FindAllStringSubmatch(line, -1), nil) {
-		template, script = template+escapePlaceholders(literals[i]), script+literals[i]
+		template, script = template+manifest.Escape(literals[i]), script+literals[i]
 		names, err := placeholdersFor(match, v.Columns)
 		if err != nil {
 			return "", "", err
@@ -133,9 +133,6 @@ func (c *command) unsetAbsent(v *values) (script string) {
 	}
 	return script
 }
-
-// escapePlaceholders returns the template in job.yaml that expands to text.
-func escapePlaceholders(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
 // placeholdersFor returns the names of the placeholders that a match of replacement stands for.
 func placeholdersFor(match []string, columns []manifest.Column) (names []string, err error) {

@@ -23,7 +23,7 @@ func appendFunctions(functions []manifest.EnvVar, called []calls.Call) []manifes
 	for _, call := range called {
 		variable := calls.FunctionVariable(call.Program)
 		if body := os.Getenv(variable); body != "" && !slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return v.Name == variable }) {
-			functions = append(functions, manifest.EnvVar{Name: variable, Value: escapePlaceholders(body)})
+			functions = append(functions, manifest.EnvVar{Name: variable, Value: manifest.Escape(body)})
 			functions = appendFunctions(functions, calls.Read("_"+body, 0).Calls) // The body starts with "()".
 		}
 	}

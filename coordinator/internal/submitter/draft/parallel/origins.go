@@ -9,26 +9,26 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 )
 
 // recordCause remembers that a word with some text sends a file or folder. A value does not count as named, even if it is the only
 // one, because a list of values or commands usually comes from a glob or from find.
 func (j *Job) recordCause(file string, w word, text string) {
 	j.Arguments[file] = true
-	cause := draft.Cause{Reason: "named in the command", Origin: draft.Named}
+	cause := jobfile.Cause{Reason: "named in the command", Origin: jobfile.Named}
 	switch pattern := j.matchedBy[file]; {
 	case j.isUntyped[w]:
-		cause = draft.Cause{Reason: "named in a function of your shell", Origin: draft.Added}
+		cause = jobfile.Cause{Reason: "named in a function of your shell", Origin: jobfile.Added}
 	case file != path.Clean(filepath.ToSlash(text)):
-		cause = draft.Cause{Reason: "matches " + text, Origin: draft.Matched}
+		cause = jobfile.Cause{Reason: "matches " + text, Origin: jobfile.Matched}
 	case pattern != "":
-		cause = draft.Cause{Reason: "matches " + pattern, Origin: draft.Matched}
+		cause = jobfile.Cause{Reason: "matches " + pattern, Origin: jobfile.Matched}
 	case hasValue(w) || j.line == "":
-		cause = draft.Cause{Reason: "named by a value", Origin: draft.Matched}
+		cause = jobfile.Cause{Reason: "named by a value", Origin: jobfile.Matched}
 	case j.isInRow[file]:
-		cause = draft.Cause{Reason: "one of several files in a row in the command", Origin: draft.Matched}
+		cause = jobfile.Cause{Reason: "one of several files in a row in the command", Origin: jobfile.Matched}
 	}
 	if cause.Origin >= j.Causes[file].Origin {
 		j.Causes[file] = cause

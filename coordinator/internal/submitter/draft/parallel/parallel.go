@@ -68,7 +68,7 @@ func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
 // Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
 func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	j := &Job{values: &values{}, matchedBy: map[string]string{}, isInRow: map[string]bool{}, isUntyped: map[word]bool{}}
-	j.Line = draft.Line{Causes: map[string]draft.Cause{}, Arguments: map[string]bool{}, ValueFiles: map[string]int64{}, PipedFile: o.PipedFile}
+	j.Line = draft.Line{Causes: map[string]jobfile.Cause{}, Arguments: map[string]bool{}, ValueFiles: map[string]int64{}, PipedFile: o.PipedFile}
 	j.windows = newWindowsLine(j, args, &o)
 	j.windows.convertOptions()
 	args, err := j.windows.expandSources(args)
@@ -278,7 +278,7 @@ func (j *Job) define(c *command, o *Options) error {
 		return err
 	}
 	for _, input := range o.Inputs {
-		j.Causes[path.Clean(filepath.ToSlash(input))] = draft.Cause{Reason: "named by --input", Origin: draft.Named}
+		j.Causes[path.Clean(filepath.ToSlash(input))] = jobfile.Cause{Reason: "named by --input", Origin: jobfile.Named}
 	}
 	j.Functions, j.SuggestsPython = functionsForScripts(), slices.ContainsFunc(words, suggestsPython)
 	env, envErr := draft.ParseEnv(o.Env)

@@ -30,7 +30,7 @@ func readScript(script string, variables []manifest.EnvVar) ([]word, []calls.Cal
 	words = append(words, list.Words...)
 	for i := range words {
 		w := &words[i]
-		w.Value = calls.ReplacePlaceholders(escapePlaceholders(w.Value), func(position int) string { return variables[position].Value })
+		w.Value = calls.ReplacePlaceholders(manifest.Escape(w.Value), func(position int) string { return variables[position].Value })
 		w.IsGlob = w.IsGlob && w.Variable == "" // The shell expands no glob in an assignment.
 	}
 	return words, list.Calls
