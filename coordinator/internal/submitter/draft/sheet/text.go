@@ -1,5 +1,3 @@
-// Package sheet reads tables and lists as spreadsheets and editors save them. Cells stay text: numbers and dates are never
-// reformatted.
 package sheet
 
 import (
