@@ -6,11 +6,9 @@ import (
 	"io"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -27,7 +25,7 @@ func Token(stdin io.Reader, token string) (string, error) {
 		return strings.Trim(token, tokenWrapping), nil
 	}
 	token = ""
-	lines := bufio.NewScanner(transform.NewReader(io.LimitReader(stdin, maxTokenInput), unicode.BOMOverride(transform.Nop)))
+	lines := bufio.NewScanner(textfile.NewReader(io.LimitReader(stdin, maxTokenInput)))
 	for lines.Scan() {
 		words := strings.Fields(lines.Text())
 		if len(words) == 0 && token != "" {

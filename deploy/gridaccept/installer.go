@@ -11,8 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"idlegrid/jobs/textfile"
 )
 
 // Exit codes of msiexec.
@@ -82,13 +81,10 @@ func (t *trial) readLog(file string) string {
 		file = filepath.Join(t.dir, file)
 	}
 	text, err := os.ReadFile(file)
-	if err == nil { // msiexec may write UTF-16.
-		text, _, err = transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), text)
-	}
 	if err != nil {
 		return err.Error()
 	}
-	return string(text)
+	return strings.ToValidUTF8(string(textfile.Decode(text)), "\ufffd") // msiexec may write UTF-16, or a code page.
 }
 
 // recordLogs adds the ends of the log files to the transcript.

@@ -6,10 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"idlegrid/jobs/lazy"
+	"idlegrid/jobs/textfile"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -115,11 +113,7 @@ func (p *fileParser) decode(name string, data []byte) (string, bool) {
 		p.refuse(place{File: name}, "is larger than 1 MiB", "")
 		return "", false
 	}
-	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	if err != nil {
-		p.refuse(place{File: name}, "cannot be decoded: "+err.Error(), "save it as UTF-8")
-		return "", false
-	}
+	data = textfile.Decode(data)
 	// Joined files have byte-order marks in the middle, and DOS tools end a file with Ctrl-Z.
 	text := strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "", "\u00a0", " ").Replace(string(data))
 	if at := strings.IndexByte(text, 0); at >= 0 {

@@ -1,7 +1,6 @@
 package environment
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +16,7 @@ import (
 	"idlegrid/jobs/environment/internal/pypi"
 	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -203,7 +203,7 @@ func readLock(path string) (*lockFile, error) {
 		return nil, err
 	}
 	var lock lockFile
-	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &lock); err != nil {
+	if err := json.Unmarshal(textfile.Decode(text), &lock); err != nil {
 		return nil, err
 	}
 	if lock.Version != lockVersion {

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"idlegrid/jobs/textfile"
+
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
-	"golang.org/x/text/encoding/unicode"
 )
 
 const (
@@ -30,13 +31,7 @@ const (
 // no recursion and no work beyond what the bounds above allow; the caller bounds the text. what is for messages, such as
 // "a job.yaml". The text is UTF-8, or what its byte-order mark says: Windows' tools write UTF-16.
 func Parse(text []byte, what string) (body ast.Node, problem *Problem) {
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		decoded, err := unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(text)
-		if err != nil {
-			return nil, &Problem{Message: "cannot be read as UTF-16: " + OneLine(err.Error())}
-		}
-		text = decoded
-	}
+	text = textfile.Decode(text)
 	if at := invalidUTF8(text); at >= 0 {
 		line := 1 + bytes.Count(text[:at], []byte("\n"))
 		column := 1 + utf8.RuneCount(text[bytes.LastIndexByte(text[:at], '\n')+1:at])
@@ -47,7 +42,7 @@ func Parse(text []byte, what string) (body ast.Node, problem *Problem) {
 			body, problem = nil, &Problem{Message: fmt.Sprintf("cannot be read as YAML: %v", Clip(fmt.Sprint(p)))}
 		}
 	}()
-	tokens, problem := tokenize(string(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	tokens, problem := tokenize(string(text))
 	if problem != nil {
 		return nil, problem
 	}

@@ -11,14 +11,13 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"idlegrid/agent/internal/doctor"
 	"idlegrid/agent/internal/updater"
 	"idlegrid/agent/release"
 	"idlegrid/agent/service"
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -132,7 +131,7 @@ func readUpgradeKey(item string) (string, error) {
 		return "", errors.New("neither a public key nor an existing file")
 	}
 	defer file.Close()
-	text, err := io.ReadAll(transform.NewReader(io.LimitReader(file, maxKeyFileBytes), unicode.BOMOverride(transform.Nop)))
+	text, err := io.ReadAll(textfile.NewReader(io.LimitReader(file, maxKeyFileBytes)))
 	if err != nil {
 		return "", err
 	}

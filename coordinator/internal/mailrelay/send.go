@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,10 +14,9 @@ import (
 	"unicode/utf8"
 
 	gomail "github.com/wneessen/go-mail"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -154,10 +152,6 @@ func (r Relay) readText(key, path string) (_ string, err error) {
 	if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
 		return "", fmt.Errorf("%s is not a regular file of at most 1 MiB", path)
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	text, err := io.ReadAll(transform.NewReader(file, unicode.BOMOverride(transform.Nop)))
-	return string(text), errors.Join(err, file.Close())
+	text, err := os.ReadFile(path)
+	return string(textfile.Decode(text)), err
 }

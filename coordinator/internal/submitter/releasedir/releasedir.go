@@ -14,11 +14,10 @@ import (
 	"time"
 
 	"aead.dev/minisign"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"idlegrid/agent/release"
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 // Folder is a signed release whose packages match its list.
@@ -165,9 +164,6 @@ func readText(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text); err != nil {
-		return nil, jobs.Errorf(jobs.Invalid, "%s: %w", path, err)
-	}
-	lines := bytes.FieldsFunc(bytes.TrimSpace(text), func(r rune) bool { return r == '\r' || r == '\n' })
+	lines := bytes.FieldsFunc(bytes.TrimSpace(textfile.Decode(text)), func(r rune) bool { return r == '\r' || r == '\n' })
 	return bytes.Join(lines, []byte("\n")), nil
 }

@@ -1,7 +1,6 @@
 package rlibrary
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+
+	"idlegrid/jobs/textfile"
 )
 
 // LockFile is renv's list of a project's packages.
@@ -102,5 +103,5 @@ func readProjectFile(name string) (data []byte, exists bool, err error) {
 	if data, err = os.ReadFile(name); errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
-	return bytes.TrimPrefix(data, []byte("\uFEFF")), err == nil, err
+	return textfile.Decode(data), err == nil, err
 }

@@ -3,11 +3,13 @@ package rlibrary
 import (
 	"path"
 	"strings"
+
+	"idlegrid/jobs/textfile"
 )
 
 // pieces returns the R code of a source: all of it, or a document's inline code and the chunks that are evaluated.
 func (s Source) pieces() (pieces []string) {
-	text := strings.TrimPrefix(s.Text, "\uFEFF")
+	text := textfile.Decode(s.Text)
 	if extension := strings.ToLower(path.Ext(s.Name)); extension != ".rmd" && extension != ".qmd" {
 		return []string{text}
 	}

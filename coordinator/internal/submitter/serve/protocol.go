@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -25,8 +26,7 @@ const (
 	// protocolRevision grows with each addition that a client must be able to rely on.
 	protocolRevision = 2
 	// maxLine bounds a request in bytes, without its line ending.
-	maxLine       = 1 << 20
-	byteOrderMark = "\xef\xbb\xbf"
+	maxLine = 1 << 20
 )
 
 // The first three requests open a handle for a job, and the next three close one. The others open a handle with one answer.
@@ -93,7 +93,7 @@ func readLine(in *bufio.Reader) (line []byte, err error) {
 func readRequests(in io.Reader, handle func(request, error)) error {
 	for lines := bufio.NewReader(in); ; {
 		line, err := readLine(lines)
-		if text := bytes.TrimPrefix(line, []byte(byteOrderMark)); len(line) > maxLine {
+		if text := textfile.Decode(line); len(line) > maxLine {
 			handle(request{}, jobs.Errorf(jobs.Invalid, "a request is longer than %d bytes", maxLine))
 		} else if len(bytes.TrimSpace(text)) > 0 {
 			handle(parseRequest(text))

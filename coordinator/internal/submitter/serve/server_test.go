@@ -19,6 +19,8 @@ import (
 	"idlegrid/jobs/record"
 )
 
+const byteOrderMark = "\ufeff"
+
 // sleepers is a pool whose units take a minute, print their argument and write it into a file. The argument "bad1" fails.
 type sleepers struct{ running atomic.Int32 }
 

@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 // MayAsk reports whether standard input and standard error are both terminals.
@@ -136,5 +137,5 @@ func (con *Console) nextInputLine() (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
-	return strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "\uFEFF"), nil
+	return textfile.Decode(strings.TrimRight(line, "\r\n")), nil
 }

@@ -9,10 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"idlegrid/jobs"
+	"idlegrid/jobs/textfile"
 )
 
 // maxValueBytes bounds the values of one source. A job.yaml from --save has the same limit.
@@ -102,7 +100,7 @@ func readLines(file string, stdin io.Reader, delimiter string) (lines []string, 
 		defer f.Close() // It is only read.
 		r = f
 	}
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxValueBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(r), maxValueBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", name, err)

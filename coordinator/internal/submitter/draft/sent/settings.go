@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -80,9 +81,7 @@ func FindPassword(name string, language calls.Language, r io.Reader) (line int, 
 // passwordLine has the names of MayHoldCredentials, and also knows the syntax of settings files and of string constants in other
 // languages. A text file of an unknown kind, such as an editor's backup, counts as a settings file.
 func passwordLine(name string, language calls.Language, content []byte) (number int) {
-	if bytes.HasPrefix(content, []byte{0xff, 0xfe}) || bytes.HasPrefix(content, []byte{0xfe, 0xff}) { // PowerShell writes UTF-16.
-		content = bytes.ReplaceAll(content[2:], []byte{0}, nil)
-	}
+	content = textfile.Decode(content)
 	text := string(content)
 	language = cmp.Or(calls.LanguageOfFile(name, text), language)
 	if language == "" && strings.Contains(text, "\x00") {
