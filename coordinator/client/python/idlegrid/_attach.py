@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, below_current_folder, folder_named, is_settled, looks_like_path
 from ._imports import is_library_file
+from ._risks import Lack
 from ._server import Server
 from ._windows import IS_WINDOWS, is_on_other_server
 
@@ -22,19 +23,9 @@ _UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_S
 _SYSTEM_FOLDERS = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr")
 # They also have these folders, but not the user's files in them.
 _COMMON_FOLDERS = [Path(folder) for folder in ("/", "/run", "/tmp", "/var", "/var/tmp")]
-USE_SLASHES = "on Linux, a backslash does not separate folders; use pathlib.Path or forward slashes"
+_WRITE_BELOW = "write files below the current folder"
 _PASS_A_PATH = ("pass it as a pathlib.Path; if a library such as Dask turns that into a string, pass the Path to a function "
                 "that opens the file, as in dask.dataframe.from_map(pd.read_csv, paths)")
-
-
-class Lack(NamedTuple):
-    """Something that calls have here, but not on the PCs."""
-
-    name: str
-    reason: str
-    option: str  # the option that sends it, or other advice
-    value: str = ""  # for the option
-    topic: str = ""  # the name of this evidence, if that is not missing:NAME
 
 
 def _respell(companion: str, listed: str, given: str) -> str:
@@ -144,9 +135,9 @@ class Attacher:
     def check_argument(self, value: object, strings: set[str]) -> None:
         """Note an argument, or a string inside it, that is probably a label or a base for other paths, but names something here."""
         for word in sorted(word for word in strings if not looks_like_path(word) and word in self._entries):
-            self._lacks[Lack(word, "an argument without a dot or slash", "inputs", word, "unknown")] = None
+            self._lacks[Lack(word, "an argument without a dot or slash", "file", "unknown")] = None
         if isinstance(value, Path) and self.for_path(value)[0] == ".":
-            self._lacks[Lack("the current folder", "an argument", "inputs", ".", "unknown")] = None
+            self._lacks[Lack("the current folder", "an argument", "file", "unknown", value=".")] = None
 
     def with_companions(self, real: Path, name: str, home: str) -> Attachment:
         """Attach a file whose absolute path here, with any links, is home."""
@@ -162,7 +153,7 @@ class Attacher:
     def _attach_string(self, text: str, topic: str) -> Attachment | None:
         if is_on_other_server(text):
             if re.match(r"\\\\[\w.-]+\\|//[\w-]+/", text):  # The others are more likely web addresses or comments.
-                self._lacks[Lack(text, "a string with a network path", _PASS_A_PATH, topic=topic)] = None
+                self._lacks[Lack(text, "a string with a network path", topic=topic, remedy=_PASS_A_PATH)] = None
             return None
         path = Path(text)
         if not os.path.exists(text):
@@ -177,7 +168,7 @@ class Attacher:
                 self.with_backslashes.append(text)
             return self._attach(os.path.abspath(text), located[0], text if os.path.isfile(text) else located[1])
         if located:
-            self._lacks[Lack(text, "a string that is not a path below the current folder", _PASS_A_PATH, topic=topic)] = None
+            self._lacks[Lack(text, "a string that is not a path below the current folder", topic=topic, remedy=_PASS_A_PATH)] = None
         else:
             self._note_unreachable(path, topic)
         return None
@@ -216,8 +207,8 @@ class Attacher:
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):
-                self._lacks[Lack(name, "outside the current folder", "write files below the current folder", topic=topic or "lost:files")] = None
+                self._lacks[Lack(name, "outside the current folder", topic=topic or "lost:files", remedy=_WRITE_BELOW)] = None
         elif self._access.locate(path, hidden=True):
-            self._lacks[Lack(name, "hidden", "inputs", name, topic)] = None
+            self._lacks[Lack(name, "hidden", "file", topic)] = None
         else:
-            self._lacks[Lack(name, "outside the current folder", "allow", str(real if real.is_dir() else real.parent), topic)] = None
+            self._lacks[Lack(name, "outside the current folder", "disallowed", topic, value=str(real if real.is_dir() else real.parent))] = None

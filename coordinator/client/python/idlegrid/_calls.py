@@ -13,9 +13,9 @@ from ._decode import UntrustedResultError, decode
 from ._errors import CallFailedError, RemoteTraceback, RiskError
 from ._failures import CallFuture, Failures
 from ._files import Attachment
-from ._notice import Notice
 from ._pickling import Pickled, References
 from ._progress import printable
+from ._risks import Evidence
 from ._secrets import Secret
 from ._stdout import Stdout
 
@@ -44,7 +44,7 @@ class Function:
     other_files: list[str] | None = None  # that go with the folder; None if that is not sent
     of_other_calls: tuple[Attachment, ...] = ()  # those of attachments that give every call the files of all arguments
     scope: str = ""  # see _offer.OtherFiles
-    notices: list[Notice] = field(default_factory=list)  # about the values and arguments that its calls get or lack
+    notices: list[Evidence] = field(default_factory=list)  # about the values and arguments that its calls get or lack
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:

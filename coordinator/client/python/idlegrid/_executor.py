@@ -104,7 +104,7 @@ class Executor(concurrent.futures.Executor):
         self._trusted = trust_results
         self._progress = Progress(progress)
         self._server = Server(local, context)
-        self._risks = Risks(self._server, self._progress, accepted)
+        self._risks = Risks(self._server, self._progress, accepted, for_calls.is_public)
         try:
             given: dict[str, object] = {key: value for key, value in settings.items() if value is not None}
             self._environment = Environment(self._server, self._risks, given, _as_list(packages), wheel_files, _as_list(exclude))

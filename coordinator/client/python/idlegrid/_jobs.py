@@ -27,7 +27,7 @@ from ._chunks import Backlog, Unit
 from ._files import files_in
 from ._jobfolder import Changes, UnitResults
 from ._named import NamedMap
-from ._notice import Notice
+from ._risks import Evidence
 
 # A job is overdue this long after its units should have ended.
 OVERDUE_SECONDS = 20.0
@@ -42,8 +42,8 @@ class WaitingResult(NamedTuple):
 
     results: UnitResults
     changes: Changes | None  # None if the unit's files are not needed.
-    evidence: list[Notice]
-    find_unsettled: Callable[[], list[Notice]]  # See Review.
+    evidence: list[Evidence]
+    find_unsettled: Callable[[], list[Evidence]]  # See Review.
 
 
 @dataclass(eq=False)

@@ -20,7 +20,7 @@ from ._errors import GridError
 from ._files import Attachment, ValueStore, is_output_file, is_record, looks_like_path, strings_in
 from ._imports import imported_by_code
 from ._lazy import ResolvingPickler, dumps
-from ._secrets import SecretFinder
+from ._secrets import SecretFinder, SecretNames
 from ._state import global_generator_of, is_generator
 from ._windows import name_in_os
 
@@ -102,9 +102,9 @@ class _Value:
 class CallPickler:
     """Pickles a function and the arguments of its calls. It assumes that they do not change while it is in use."""
 
-    def __init__(self, store: ValueStore, files: Attacher) -> None:
+    def __init__(self, store: ValueStore, files: Attacher, secret_names: SecretNames) -> None:
         self.references, self.files, self.environ = References(), files, EnvironUse()
-        self.secrets = SecretFinder(self.environ.variables)
+        self.secrets = SecretFinder(self.environ.variables, secret_names)
         self._store = store
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key

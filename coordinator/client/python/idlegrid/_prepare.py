@@ -12,7 +12,7 @@ from pathlib import Path
 from types import FunctionType
 from typing import NamedTuple
 
-from ._attach import USE_SLASHES, Attacher, Lack, Listings
+from ._attach import Attacher, Listings
 from ._attributes import Attributes, find_attributes
 from ._calls import Call, Function
 from ._contents import variables_set_by
@@ -25,16 +25,16 @@ from ._notice import Notice, evidence, info
 from ._offer import Offer, OtherFiles
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import Progress, listing
-from ._risks import Risks
+from ._risks import Lack, Risks, evidence_of
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import UTF8_ENCODINGS, digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
-from ._secrets import Secret
+from ._secrets import Secret, SecretNames
 from ._sent import Destination
 from ._server import Server
 from ._state import Variables, default_encoding, new_seeds, process_state
 from ._stdout import Stdout
-from ._unsent import Unsent, evidence_of, file_names
+from ._unsent import Unsent, file_names
 
 # The number of recent generators in arguments that are remembered.
 MAX_GENERATORS = 1000
@@ -57,15 +57,16 @@ class Settings(NamedTuple):
 
 class Preparer:
     def __init__(self, server: Server, progress: Progress, risks: Risks, settings: Settings) -> None:
-        self.unsent = Unsent(server, risks, settings.variables.names, settings.is_public, settings.leaves_windows)
+        self.unsent = Unsent(server, risks, settings.variables.names, settings.leaves_windows)
         self._progress, self._notify, self._settings = progress, risks.notify, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
         self._folders = Folders(server, risks.notify, settings.access, self._listings)
         self._offer = Offer(server, progress, risks.notify, self._values, settings.send_folder, settings.destination)
+        self._secret_names = SecretNames(*(server.secret_names[field] for field in SecretNames._fields))
         self._generators: dict[int, object] = {}  # by id()
 
     def new_pickler(self) -> CallPickler:
-        return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings))
+        return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings), self._secret_names)
 
     def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], snapshot: Snapshot, name: str = "") -> list[Call]:
         """Return a call of fn for each of the pickled arguments."""
@@ -120,20 +121,21 @@ class Preparer:
             notices.append(evidence("unknown", f"{name} or its arguments refer to os.environ, which is not sent",
                                     "on the PCs it has only those of your variables that you name in env="))
         notices += [*_about_attributes(attributes), *self._about_generators(name, [*stored.generators], attributes, arguments)]
-        lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=", topic="may-differ")
+        lacks += [Lack(setting, "it cannot be sent", topic="may-differ", remedy="if calls depend on it, set it with initializer=")
                   for setting in snapshot.unsendable]
         if sys.argv[1:] and any("sys.argv" in script.text for script in scripts if not script.name.endswith(".py")):
-            lacks.append(Lack("sys.argv", f"mentioned in {name}", "read it before the call, and pass the values as arguments", topic="value:sys.argv"))
+            lacks.append(Lack("sys.argv", f"mentioned in {name}", topic="value:sys.argv",
+                              remedy="read it before the call, and pass the values as arguments"))
         if (encoding := default_encoding()) not in UTF8_ENCODINGS:
-            lacks += [Lack(f"your default encoding {encoding}", f"for TextIOWrapper in {script.name}", "pass encoding= to it", topic="may-differ")
+            lacks += [Lack(f"your default encoding {encoding}", f"for TextIOWrapper in {script.name}", topic="may-differ", remedy="pass encoding= to it")
                       for script in scripts if _WRAPPER_WITHOUT_ENCODING.search(script.text)]
         if self._settings.leaves_windows:
-            lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES, topic="may-differ")
+            lacks += [Lack(f"the Windows path {text}", "a string among the arguments", "spelling", "may-differ")
                       for text in pickler.files.with_backslashes[:1]]
         given = {name for _, name in self._settings.inputs} | {file.name for file in (*others.attachments, *others.of_other_calls)}
         lacks += [lack for lack in pickler.files.take_lacks()
-                  if not (lack.option == "inputs" and (_is_among(lack.value, given) or self._is_empty_folder(lack.value, folders)))]
-        function.notices = notices + evidence_of(lacks, self._settings.is_public, others.unsent)
+                  if not (lack.kind == "file" and (_is_among(path := lack.value or lack.name, given) or self._is_empty_folder(path, folders)))]
+        function.notices = [*notices, *evidence_of(lacks, others.unsent)]
         self.unsent.add(function, calls, scripts, others.unsent)
         return calls
 
@@ -178,14 +180,14 @@ class Preparer:
                 may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
                 files, links = package_files(path.parent)
                 imported = {path.parent.parent / name for _, name in needed.files.values()}
-                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy", topic=f"package:{module}")
+                lacks += [Lack(str(link), f"a link in the package {module}", topic=f"package:{module}", remedy="replace it by a copy")
                           for link in links if link not in imported]
                 for file in files:
                     name = f"{module}/{file.relative_to(path.parent).as_posix()}"
                     if may_send:
                         found.append(self._values.put_file(file, name))
                     elif file.suffix != ".py":
-                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent), "unknown"))
+                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "disallowed", "unknown", str(path.parent)))
         return found, lacks
 
     def _about_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> Iterator[Notice]:
@@ -250,7 +252,7 @@ def _other_scripts(pickler: CallPickler, needed: Dependencies) -> Iterator[Scrip
     if names := pickler.environ.read_names():
         yield Script("a call", "\n".join(f"os.getenv({name!r})" for name in names), frozenset())
     if patterns := pickler.files.patterns:
-        yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset(), strings=frozenset(patterns))
+        yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset())
 
 
 def _refuse_disk_shuffle(fn: object, pickler: CallPickler) -> None:

@@ -26,11 +26,11 @@ from ._flush import flush
 from ._jobfolder import CHECKED_FILES, Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
 from ._jobs import Job, WaitingResult
 from ._named import NamedMap
-from ._notice import Notice, evidence, info, notice_of, warning
+from ._notice import evidence, info, notice_of, warning
 from ._pacing import MAX_JOBS_AHEAD, Pacer
 from ._progress import SCREEN_SECONDS, Progress, printable
 from ._returned import Returned, unreturned
-from ._risks import Risks
+from ._risks import Evidence, Risks
 from ._runner import CHANGED_FILES
 from ._sent import Sent
 from ._server import LAST_EVENTS, Event, Server, error_of
@@ -491,7 +491,7 @@ class Scheduler:
         self._progress.results_delivered()
         self._queue(unit.backlog, self._take_unit(job, number).calls, first=True)
 
-    def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None, found: list[Notice]) -> RiskError | None:
+    def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None, found: list[Evidence]) -> RiskError | None:
         """Deliver a unit's files, unless the evidence so far has a risk. Return the error about the unit's risks."""
         function, inputs = calls[0].function, functools.cache(lambda: _inputs_of(calls))
         found = [*found, *unreturned(changes, function.folder)]
@@ -503,9 +503,9 @@ class Scheduler:
             if kept := self._returned.keep(changes, function.folder):
                 risk.args = (f"{risk}\nhint: the files that the calls wrote are in {kept}",)
         else:
-            delivered, found = self._returned.deliver(changes, function, named, lambda name: inputs().get(name))
+            delivered, differences = self._returned.deliver(changes, function, named, lambda name: inputs().get(name))
             self._unsent.files_arrived(delivered)
-            risk = self._risks.judge(found, consequence)
+            risk = self._risks.judge(differences, consequence)
         if risk and named and not self._local:
             risk.args = (f"{risk}\nhint: the grid keeps the results for the next run of this map; to compute them again after a repair, "
                          f"call idlegrid.forget({named.name!r})",)

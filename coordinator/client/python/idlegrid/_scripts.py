@@ -22,7 +22,6 @@ class Script(NamedTuple):
     text: str
     words: frozenset[str]  # the parts between slashes of its strings
     version: int = 0  # changes with the code, but not with the values of its variables; 0 if the text stands for values only
-    strings: frozenset[str] = frozenset()
     variables: frozenset[tuple[str, str]] = frozenset()  # the names and values of a function's string variables
 
 
@@ -134,7 +133,6 @@ def _script(name: str, tree: ast.AST, version: int) -> Script:
     if aliases := _environ_aliases(tree):
         tree = _Substitution(aliases).visit(copy.deepcopy(tree))
     strings = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
-    short = frozenset(text for text in strings if len(text) <= MAX_NAME_LENGTH)
-    words = frozenset(word for text in short for word in re.split(r"[/\\]", text))
+    words = frozenset(word for text in strings if len(text) <= MAX_NAME_LENGTH for word in re.split(r"[/\\]", text))
     source = re.sub(r"\b(environ|getenv)b(\[|\(|\.get\()b'", r"\1\2'", ast.unparse(tree))
-    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words, version, short)
+    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words, version)

@@ -14,19 +14,14 @@ from typing import Any, NamedTuple
 from ._imports import is_library_file
 from ._scripts import Script
 
-# A value of MIN_SECRET_LENGTH is unlikely to occur by chance. A shorter one counts only as a whole string, and with a _SECRET_NAME.
+# A value of MIN_SECRET_LENGTH is unlikely to occur by chance. A shorter one counts only as a whole string, and with a secret name.
 MIN_WHOLE_LENGTH, MIN_SECRET_LENGTH = 4, 8
 # Larger dictionaries hold data, and longer values are cut.
 MAX_SETTINGS, MAX_SETTING_LENGTH = 100, 1000
 # Each map or submit reads this many variables of the script's classes, objects, dictionaries and submodules.
 MAX_NESTED_VARIABLES = 300
 
-# Libraries use the vague names too, so those do not count as keys or attributes.
-_SECRET_NAME = re.compile(r"passw|passphrase|secret|credential|(api|access|private|license|auth)[_-]?(key|token)|"
-                          r"(^|_)(pass|pw)$|pwd$|^token$|^authorization$|connection_string", re.I)
-_VAGUE_NAME = re.compile(r"(pass|pwd|token|_key|(?-i:[A-Z]KEY)|(^|_)(pw|auth)|_pat)(_|\d*$)", re.I)
-_HARMLESS_NAME = re.compile(r"_(file|path|dir|limit|count|name|type|pattern|column)$|^(sort|join|group|primary)_key$", re.I)
-# A URL with a password. It captures the user and the host.
+# A URL with a password, in the bytes of a pickle. It captures the user and the host.
 _LOGIN = re.compile(rb"://([\w.%+-]*):(?:(?![${<%])|(?=%\d))[!-.0-?A-~\xa0-\xff]+@([\w.-]+)")
 _PASSWORD_PARAMETER = re.compile(r"(password|pwd)=", re.I)
 # A careful script removes a password from its environment when it reads it.
@@ -41,14 +36,22 @@ class Secret(NamedTuple):
     code: str = ""  # If set, the value is private only if gridctl finds a password in this Python code.
 
 
+class SecretNames(NamedTuple):
+    """gridctl's regular expressions for the names of credentials."""
+
+    secret: str
+    vague: str  # Libraries use these names too, so they do not count as keys or attributes.
+    harmless: str
+
+
 class SecretFinder:
     """Serves one map or submit."""
 
-    def __init__(self, environ: dict[str, str]) -> None:
-        self._environ = _FIRST_ENVIRON | environ
+    def __init__(self, environ: dict[str, str], names: SecretNames) -> None:
+        self._environ, self._names = _FIRST_ENVIRON | environ, names
         # The values that could be passed without their names, by their bytes in a pickle.
-        self._in_environ = [(_pickled(value), name) for name, value in self._environ.items() if _may_be_secret(name, value)]
-        self._in_script = [(_pickled(value), name, value) for name, value in _script_variables() if _may_be_secret(name, value)]
+        self._in_environ = [(_pickled(value), name) for name, value in self._environ.items() if _may_be_secret(names, name, value)]
+        self._in_script = [(_pickled(value), name, value) for name, value in _script_variables(names) if _may_be_secret(names, name, value)]
         self._from_environ: set[str] = set()
         self._settings: defaultdict[str, set[str]] = defaultdict(set)  # the first values of each name
         self._logins: dict[str, str] = {}  # by user and host
@@ -66,7 +69,7 @@ class SecretFinder:
         """Look at a pickled dictionary. That may also hold keyword arguments, global variables or an object's attributes."""
         if dict.__len__(items) <= MAX_SETTINGS and not self._harmless_keys.issuperset(dict.keys(items)):  # Run no code of a subclass.
             for key, value in dict.items(items):
-                if type(key) is str and _is_secret_name(key):
+                if type(key) is str and _is_secret_name(self._names, key):
                     if isinstance(value, (str, bytes)) and len(self._settings[key]) < MAX_SETTINGS:
                         self._settings[key].add(str.__str__(value) if isinstance(value, str) else value.decode("latin-1"))
                 elif len(self._harmless_keys) < MAX_SETTINGS**2:
@@ -94,15 +97,15 @@ class SecretFinder:
 
 
 @functools.lru_cache(maxsize=4096)
-def _is_secret_name(name: str) -> bool:
-    return len(name) < MAX_SETTINGS and bool(_SECRET_NAME.search(name))
+def _is_secret_name(names: SecretNames, name: str) -> bool:
+    return len(name) < MAX_SETTINGS and bool(re.search(names.secret, name))
 
 
 @functools.lru_cache(maxsize=4096)
-def _may_be_secret(name: str, value: str) -> bool:
+def _may_be_secret(names: SecretNames, name: str, value: str) -> bool:
     """Judge a variable. A value that is a file's path, as in GOOGLE_APPLICATION_CREDENTIALS, is no secret."""
-    has_name = len(value) >= MIN_WHOLE_LENGTH and _is_secret_name(name) or len(value) >= MIN_SECRET_LENGTH and _VAGUE_NAME.search(name)
-    is_secret = has_name and not _HARMLESS_NAME.search(name) or _LOGIN.search(value.encode(errors="replace"))
+    has_name = len(value) >= MIN_WHOLE_LENGTH and _is_secret_name(names, name) or len(value) >= MIN_SECRET_LENGTH and re.search(names.vague, name)
+    is_secret = has_name and not re.search(names.harmless, name) or _LOGIN.search(value.encode(errors="replace"))
     return bool(is_secret) and not (os.path.isabs(value) and os.path.exists(value))
 
 
@@ -112,11 +115,11 @@ def _pickled(value: str) -> bytes:
     return data if len(value) >= MIN_SECRET_LENGTH else pickle.SHORT_BINUNICODE + bytes([len(data)]) + data
 
 
-def _script_variables() -> Iterator[tuple[str, str]]:
+def _script_variables(names: SecretNames) -> Iterator[tuple[str, str]]:
     """Yield the string variables of the main script, its own modules and its running functions, and of the nearest settings in those."""
     in_main = vars(sys.modules["__main__"]).copy()
     modules = {id(value): value for value in in_main.values() if _is_users_module(value)}
-    holders: list[Mapping[Any, object]] = [in_main, *(vars(module).copy() for module in modules.values()), *_local_variables()]
+    holders: list[Mapping[Any, object]] = [in_main, *(vars(module).copy() for module in modules.values()), *_local_variables(names)]
     seen, room = set(modules), MAX_NESTED_VARIABLES
     for holder in holders:  # The list grows.
         for name, value in holder.items():
@@ -129,12 +132,12 @@ def _script_variables() -> Iterator[tuple[str, str]]:
                 room -= len(members)
 
 
-def _local_variables() -> Iterator[dict[str, object]]:
+def _local_variables(names: SecretNames) -> Iterator[dict[str, object]]:
     """Yield the variables of the user's running functions that have a suspicious one. Before Python 3.13, reading them keeps them alive."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         code = frame.f_code
-        names = () if is_library_file(code.co_filename) else (*code.co_varnames, *code.co_cellvars, *code.co_freevars)
-        if any(_may_be_secret(name, "x" * MIN_SECRET_LENGTH) for name in names):
+        variables = () if is_library_file(code.co_filename) else (*code.co_varnames, *code.co_cellvars, *code.co_freevars)
+        if any(_may_be_secret(names, name, "x" * MIN_SECRET_LENGTH) for name in variables):
             yield dict(frame.f_locals)
 
 

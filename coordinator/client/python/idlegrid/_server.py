@@ -17,7 +17,6 @@ from typing import Any
 from ._errors import GridError, RiskError
 
 PROTOCOL = 1
-REVISION = 2  # the least that this package needs
 LAST_EVENTS = ("answer", "checked", "closed", "error")
 # Windows does not interrupt a wait for Ctrl-C, so long waits consist of steps of this length.
 INTERRUPT_SECONDS = 0.2
@@ -66,6 +65,7 @@ class Server:
             self.scratch = Path(tempfile.mkdtemp(dir=self._process.hello["scratch"]))
             self._process.users += 1
         self.cache = Path(self._process.hello["cache"])  # a folder that outlasts the process
+        self.secret_names: dict[str, str] = self._process.hello["secret_names"]
 
     @property
     def cores(self) -> int:
@@ -215,7 +215,8 @@ class _Process:
             raise GridError(f"gridctl serve did not start: {self._messages.strip()}\nhint: upgrade gridctl", "unsupported")
         if hello["event"] == "error":
             raise error_of(hello)
-        if hello.get("protocol") != PROTOCOL or hello.get("revision", 0) < REVISION:
+        # A gridctl without secret_names would ignore the fields lacks and leaves_windows, and so skip those checks.
+        if hello.get("protocol") != PROTOCOL or "secret_names" not in hello:
             raise GridError(f"this package cannot use gridctl {hello.get('version')}\nhint: install both from the same release", "unsupported")
         return hello
 

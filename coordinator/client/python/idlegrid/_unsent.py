@@ -1,28 +1,25 @@
 """Finds the files and variables that calls have here, but will lack on the PCs."""
 
-import fnmatch
-import functools
-import json
 import os
 import posixpath
+import re
 import threading
 import weakref
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
 from ._errors import GridError, RiskError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
-from ._notice import Notice, evidence
-from ._risks import Risks
+from ._notice import evidence
+from ._risks import Evidence, Lack, Risks, evidence_of
 from ._scripts import Script
-from ._server import Server
-from ._spelling import find_windows_paths
+from ._server import Event, Server
 
-MAX_ADVISED = 20  # the values in a repair
+# Code that joins or splits paths at a backslash, as ast.unparse writes it.
+_JOIN_OR_SPLIT = re.compile(r"(split|partition|find|index)\('\\\\'|\+ '\\\\'|'\\\\'\.join|'\{\}\\\\\{\}'")
 
 
 @dataclass(eq=False)
@@ -33,9 +30,9 @@ class _Work:
     shared: set[str] = field(default_factory=set)
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
-    offered: Collection[str] = ()  # the files that send_folder=True would add
+    offered: tuple[str, ...] = ()  # the files that send_folder=True would add
     is_checked: bool = False  # The next two fields are up to date.
-    lacks: list[Notice] = field(default_factory=list)
+    lacks: list[Evidence] = field(default_factory=list)
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     # Only the scheduler's thread uses the field below.
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
@@ -45,22 +42,21 @@ class _Work:
 
 
 class Review(NamedTuple):
-    reported: list[Notice]  # the evidence in the unit's standard error
+    reported: list[Evidence]  # the evidence in the unit's standard error
     # Returns the evidence about the mentioned files that no unit has returned so far.
-    find_unsettled: Callable[[], list[Notice]] = list
+    find_unsettled: Callable[[], list[Evidence]] = list
 
 
 class Unsent:
     """Gathers submissions, so that those which share a job need one search. Any thread may call add and check."""
 
-    def __init__(self, server: Server, risks: Risks, variables: list[str], is_public: bool, leaves_windows: bool) -> None:
-        self._server, self._risks, self._variables, self._is_public = server, risks, variables, is_public
-        self._leaves_windows = leaves_windows
+    def __init__(self, server: Server, risks: Risks, variables: list[str], leaves_windows: bool) -> None:
+        self._server, self._risks, self._variables, self._leaves_windows = server, risks, variables, leaves_windows
         self._lock, self._searching = threading.Lock(), threading.Lock()
         self._work: dict[Hashable, _Work] = {}  # by folder, function and the versions of its scripts
         self._work_of: weakref.WeakKeyDictionary[Function, _Work] = weakref.WeakKeyDictionary()
 
-    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], offered: Collection[str]) -> None:
+    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], offered: tuple[str, ...]) -> None:
         own = {attachment for call in calls for attachment in call.arguments.attachments}
         key = function.folder, function.name, frozenset(script.version for script in scripts)
         with self._lock:
@@ -112,21 +108,22 @@ class Unsent:
             reported = [missing for missing in reported if Path(missing["name"]) not in had]
         if not any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
             mentioned = []
-        describe = functools.partial(evidence_of, is_public=self._is_public, offered=work.offered)
-        return Review(describe(map(_lack_of, reported)), lambda: describe(_lack_of(m) for m in mentioned if m["name"] not in work.outputs))
+        return Review(evidence_of(map(_lack_of, reported), work.offered),
+                      lambda: evidence_of((_lack_of(m) for m in mentioned if m["name"] not in work.outputs), work.offered))
 
-    def _search(self, work: _Work) -> list[Notice]:
+    def _search(self, work: _Work) -> list[Evidence]:
         with self._lock:
             size, scripts, shared, per_call = work.size(), sorted(work.scripts), list(work.shared), list(work.per_call)
         found = self._server.ask_about("unsent", {
             "dir": str(work.folder), "shared": shared, "per_unit": per_call, "variables": [*self._variables, "TZ"],
             "scripts": [{"name": script.name, "text": script.text} for script in scripts],
-            "set": [name for name, value in os.environ.items() if value],
+            "set": [name for name, value in os.environ.items() if value], "leaves_windows": self._leaves_windows,
         })["missing"]
         lacks = [_lack_of(missing) for missing in found if "may_be_output" not in missing]
-        if self._leaves_windows:
-            lacks += find_windows_paths(scripts, work.folder, shared + per_call)
-        work.lacks, work.mentioned = evidence_of(lacks, self._is_public, work.offered), [m for m in found if "may_be_output" in m]
+        if self._leaves_windows and any(not name.endswith(".py") for name in shared + per_call):
+            lacks += [Lack("the backslash as a separator", f"in {script.name}", "spelling", "may-differ")
+                      for script in scripts if _JOIN_OR_SPLIT.search(script.text)]
+        work.lacks, work.mentioned = evidence_of(lacks, work.offered), [m for m in found if "may_be_output" in m]
         with self._lock:
             work.is_checked = work.size() == size
         return work.lacks
@@ -137,49 +134,5 @@ def file_names(attachments: Iterable[Attachment]) -> Iterable[str]:
     return (name for name in names if not name.startswith(OUTSIDE_FOLDER + "/"))
 
 
-def _lack_of(missing: dict[str, str]) -> Lack:
-    name, reason = missing["name"], missing["reason"]
-    return {
-        "variable": Lack("$" + name, reason, "env", name),
-        "outside": Lack(name, reason, "pass files outside the current folder as pathlib.Path arguments, with allow="),
-        "attribute": Lack(name, reason, "files keep only their contents and executable bit; pass other attributes as arguments"),
-        "spelling": Lack(name, reason, USE_SLASHES),
-        "folder": Lack(name, reason, "create the folder in the function, with os.makedirs(..., exist_ok=True)"),
-    }.get(missing["kind"], Lack(name, reason, "inputs", "" if "covers_password" in missing else name))._replace(topic=missing.get("topic", ""))
-
-
-def _is_too_broad(lack: Lack) -> bool:
-    """Such an input would include private files. It has no value if it covers a password."""
-    return lack.option == "inputs" and not lack.value.strip("./*")
-
-
-def _is_offered(lack: Lack, offered: Collection[str]) -> bool:
-    return any(_is_too_broad(lack) or name.startswith(lack.value + "/") or name == lack.value or fnmatch.fnmatchcase(name, lack.value)
-               for name in offered)
-
-
-def _advice(*lacks: Lack) -> str:
-    """Return the repair for some lacks with the same option."""
-    option = lacks[0].option
-    values = dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in lacks if lack.value and not _is_too_broad(lack))
-    listed = [*values][:MAX_ADVISED] + ["..."] * (len(values) > MAX_ADVISED)
-    return f"use {option}=[{', '.join(listed)}]" if values else "name the files in inputs=" if option == "inputs" else option
-
-
-def _general_hints(lacks: list[Lack], is_public: bool, offered: Collection[str]) -> Iterator[str]:
-    if any(lack.option == "inputs" and _is_offered(lack, offered) for lack in lacks):
-        yield "send_folder=True sends the other files of the current folder"
-    if is_public and any(lack.value for lack in lacks):
-        yield "without group=, all machines of the grid can read the files and variables that you send"
-
-
-def evidence_of(lacks: Iterable[Lack], is_public: bool, offered: Collection[str]) -> list[Notice]:
-    """Describe each lack. Those of one kind share their repair."""
-    groups: dict[tuple[str, str], list[Lack]] = {}
-    for lack in lacks:
-        groups.setdefault((lack.option, (lack.topic or "missing").partition(":")[0]), []).append(lack)
-    found = []
-    for group in groups.values():
-        hint = "\n".join([_advice(*group), *_general_hints(group, is_public, offered)])
-        found += [evidence(lack.topic or f"missing:{lack.name}", f"calls lack {lack.name} ({lack.reason})", hint) for lack in group]
-    return found
+def _lack_of(missing: Event) -> Lack:
+    return Lack(**{field: missing[field] for field in Lack._fields if field in missing})

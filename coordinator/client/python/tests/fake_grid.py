@@ -33,7 +33,7 @@ needs_links = unittest.skipIf(os.name == "nt", "Windows allows symbolic links on
 
 @functools.cache
 def _judge():
-    """Return a real gridctl, because only that sorts evidence into risks and notes."""
+    """Return a real gridctl, because only that knows the names of secrets, and sorts evidence into risks and notes."""
     server = _server.Server(local=True, context=None)
     atexit.register(server.close)
     return server
@@ -108,7 +108,7 @@ class FakeServer:
     def __init__(self, grid):
         self.grid, self.cores = grid, grid.cores
         self.scratch = Path(tempfile.mkdtemp(dir=grid.folder))
-        self.cache = grid.folder / "cache"
+        self.cache, self.secret_names = grid.folder / "cache", _judge().secret_names
         self.ids = itertools.count()
         self.requests = {}
 

@@ -14,12 +14,13 @@ from idlegrid._attach import Attacher
 from idlegrid._files import FileAccess, ValueStore
 from idlegrid._imports import find_dependencies
 from idlegrid._pickling import CallPickler
+from idlegrid._secrets import SecretNames
 
 
 class Dependencies(ProjectTest):
     def needed_by(self, function):
         importlib.invalidate_caches()
-        pickler = CallPickler(store := ValueStore(self.root), Attacher(store, FileAccess([]), mock.Mock()))
+        pickler = CallPickler(store := ValueStore(self.root), Attacher(store, FileAccess([]), mock.Mock()), SecretNames("passw", "token", "_file$"))
         pickler.function(function, None)
         found = find_dependencies(pickler.references.modules)
         return sorted(name for _, name in found.files.values()), sorted(found.distributions - {"cloudpickle"})

@@ -10,7 +10,7 @@ from fake_grid import ProjectTest
 from idlegrid import _progress
 from idlegrid._server import Server
 
-HELLO = '{"event":"hello","protocol":1,"revision":2,"cores":2,"scratch":".","cache":"."}'
+HELLO = '{"event":"hello","protocol":1,"revision":2,"cores":2,"scratch":".","secret_names":{},"cache":"."}'
 
 
 @unittest.skipUnless(os.name == "posix", "the stand-in for gridctl is a script")
@@ -28,6 +28,7 @@ class Protocol(ProjectTest):
             ("""print('{"event":"error","kind":"denied","message":"not logged in","hint":"log in"}')""", "not logged in\nhint: log in"),
             ("""print('{"event":"hello","protocol":2,"revision":1,"version":"9"}')""", "cannot use gridctl 9"),
             ("""print('{"event":"hello","protocol":1,"version":"0.0.2103"}')""", "cannot use gridctl 0.0.2103\nhint: install both"),
+            ("""print('{"event":"hello","protocol":1,"revision":2,"version":"0.0.2900"}')""", "cannot use gridctl 0.0.2900"),
         ]:
             self.assertRaisesRegex(idlegrid.GridError, message, self.start, script)
         with mock.patch.dict(os.environ, PATH=""):

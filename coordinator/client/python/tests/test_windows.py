@@ -42,23 +42,25 @@ class Calls(GridTest):
             return grid.submit(self.cell(IMPORTS + source, str(script))["f"], *args).result()
 
     def test_paths_that_work_only_on_windows_are_risks(self) -> None:
+        self.grid.files_server = _judge()
         self.write("unsent/b.txt", "")
         for expression, warning in {
-            r"glob.glob(r'data\*.csv')": r"the Windows path data\*.csv (in f)",
-            r"glob.glob(r'.\unsent\[a-c].txt')": r"the Windows path .\unsent\[a-c].txt",
-            r"glob.glob(rf'{x}\*.csv')": r"the Windows path {}\*.csv",
-            r"'data\\' + x.name": "the Windows path data\\ ",
-            "[*x.glob('*.CSV')]": "the match of *.CSV with a.csv",
+            r"glob.glob(r'data\*.csv')": r"data\*.csv (mentioned in f, with a backslash)",
+            r"glob.glob(r'.\unsent\[a-c].txt')": r".\unsent\[a-c].txt (mentioned in f, with a backslash)",
+            r"glob.glob(rf'{x}\*.csv')": r"*\*.csv (mentioned in f, with a backslash)",
+            r"'data\\' + x.name": r"data\ (mentioned in f, with a backslash)",
+            "[*x.glob('*.CSV')]": "*.CSV (mentioned in f, in another letter case",
         }.items():
             with self.subTest(expression), self.assertRaisesRegex(idlegrid.RiskError, re.escape(warning)):
                 self.call(f"def f(x): return {expression}", Path("data"))
-        with self.assert_risks("missing:data/*.csv", r"the Windows path data\*.csv (in an argument)"):
+        with self.assert_risks(r"missing:data\*.csv", r"data\*.csv (mentioned in an argument, with a backslash)"):
             self.call("def f(x): return glob.glob(x)", r"data\*.csv")
         self.call(r"def f(x): return str(x).split('\\')", Path("data"))
         self.assertIn("note: calls lack the backslash as a separator", self.stderr.getvalue())
 
     def test_other_strings_and_windows_pcs_cause_none(self) -> None:
-        self.call(r"def f(x): return r'data\d+', r'\d*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
+        self.grid.files_server = _judge()
+        self.call(r"def f(x): return r'data\d+', r'\w*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
         self.assertNotIn("warning", self.stderr.getvalue())
         for options in ({"platforms": "win-64"}, {"local": True}):
             self.call(r"def f(): return glob.glob(r'data\*.csv')", inputs="data", **options)

@@ -14,7 +14,7 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-// Form is the way in which the user has written a job. It has the remedies that differ between a job.yaml and a Line.
+// Form is the way in which the user has written a job. It has the remedies that differ between a job.yaml, a Line and Python calls.
 type Form struct {
 	// Caller selects the remedies of package warnings.
 	Caller warnings.Caller
@@ -27,6 +27,12 @@ type Form struct {
 
 	sendInput, createFolder string
 	inputFlag               string // "" if the keys inputs and folders can be used
+	// lists has the formats of the changes that send things of one kind by their quoted names. Other things are sent by flags.
+	lists map[unsent.Kind]string
+	// unsendable has the advice for the kinds of things that no flag or key sends.
+	unsendable map[unsent.Kind]string
+	// nameEachFile replaces an input that is too broad.
+	nameEachFile string
 }
 
 // The forms.
@@ -34,17 +40,18 @@ var (
 	FileForm = &Form{
 		Caller: warnings.JobFile, AcceptExitCode1: "add success_codes: [0, 1] to job.yaml",
 		sendInput: "add it to inputs", createFolder: "add it to folders",
+		lists: map[unsent.Kind]string{unsent.File: "add %s to inputs"}, unsendable: unsendable, nameEachFile: nameEachFile,
 		SupplyCommand: "check its spelling, or add its conda package to packages in job.yaml, or put the program into the job's " +
 			"folder, and submit the job again",
 	}
 	LineForm = &Form{
 		Caller: warnings.OneLine, AcceptExitCode1: "pass --success-codes 0,1", KeyNote: " (--save writes a job.yaml)",
 		sendInput: "send it with --input", createFolder: "make your program create it", inputFlag: "--input",
+		unsendable: unsendable, nameEachFile: nameEachFile,
 		SupplyCommand: "check its spelling, or supply it with -p PACKAGE, or put the program into the current folder",
 	}
 )
 
-// unsendable has the advice for the kinds of missing things for which gridctl offers no flag or key.
 var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
@@ -108,7 +115,7 @@ func (a *Adviser) remedies(missing []unsent.Missing) string {
 		remedies = append(remedies, remedy+a.folderRemedy(missing))
 	}
 	for _, m := range missing {
-		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
+		if limit := a.unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
 			remedies = append(remedies, limit)
 		}
 	}
@@ -117,7 +124,7 @@ func (a *Adviser) remedies(missing []unsent.Missing) string {
 
 func (a *Adviser) isAdvised(m unsent.Missing) bool {
 	return slices.ContainsFunc(a.advised, func(earlier unsent.Missing) bool {
-		return earlier.Name == m.Name && unsendable[earlier.Kind] == unsendable[m.Kind]
+		return earlier.Name == m.Name && a.unsendable[earlier.Kind] == a.unsendable[m.Kind]
 	})
 }
 
@@ -153,29 +160,27 @@ func (a *Adviser) folderRemedy(missing []unsent.Missing) string {
 	return ", or use --send-folder"
 }
 
-// RemedyFor returns the change that sends some missing things, or "".
+// RemedyFor returns the change that sends some missing things, or "". They may be of only one of the kinds that the form lists.
 func (a *Adviser) RemedyFor(missing []unsent.Missing) string {
-	var inputs, flags, changes []string
-	more := 0
+	var listed, flags, changes []string
+	list, more := "", 0
 	for _, m := range missing {
 		switch {
-		case len(inputs)+len(flags) == maxRemedies:
+		case len(listed)+len(flags) == maxRemedies:
 			more++
-		case unsendable[m.Kind] != "", slices.ContainsFunc(missing, func(other unsent.Missing) bool { return other.Covers(m) }):
+		case a.unsendable[m.Kind] != "", slices.ContainsFunc(missing, func(other unsent.Missing) bool { return other.Covers(m) }):
 		case m.IsTooBroad(): // Such an input would include private files.
-			if !slices.Contains(changes, nameEachFile) {
-				changes = append(changes, nameEachFile)
-			}
+			changes = []string{a.nameEachFile}
+		case a.lists[m.Kind] != "":
+			list, listed = a.lists[m.Kind], append(listed, strconv.Quote(m.Name))
 		case m.Kind == unsent.Variable:
 			flags = append(flags, "--env "+m.Name)
-		case a.inputFlag != "":
-			flags = append(flags, a.inputFlag+" "+wording.QuotePath(m.Name))
 		default:
-			inputs = append(inputs, strconv.Quote(m.Name))
+			flags = append(flags, a.inputFlag+" "+wording.QuotePath(m.Name))
 		}
 	}
-	if len(inputs) > 0 {
-		changes = append(changes, fmt.Sprintf("add %s to inputs", strings.Join(inputs, ", ")))
+	if len(listed) > 0 {
+		changes = append(changes, fmt.Sprintf(list, strings.Join(listed, ", ")))
 	}
 	if len(flags) > 0 {
 		changes = append(changes, "pass "+strings.Join(flags, " "))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/companions"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs"
@@ -58,6 +59,8 @@ type work struct {
 	Scripts   []unsent.Script `json:"scripts"`
 	Variables []string        `json:"variables"`
 	Set       []string        `json:"set"` // the names of the client's variables, which may have changed since it started the server
+	// LeavesWindows is set if the client runs on Windows, and its units may run on Linux.
+	LeavesWindows bool `json:"leaves_windows"`
 
 	// Values are the strings among the units' arguments, for the request folders.
 	Values []string `json:"values"`
@@ -97,14 +100,17 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 	if err != nil {
 		return nil, err
 	}
-	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables)}
+	job := unsent.Job{
+		Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables),
+		RunsOnLinux: w.LeavesWindows, IgnoresCase: w.LeavesWindows, GetsPaths: true,
+	}
 	return unsent.Find(job, withValues(w.Set)), nil
 }
 
-func lacksOf(missing []unsent.Missing) []lack {
-	lacks := make([]lack, len(missing))
+func lacksOf(missing []unsent.Missing) []draft.Lack {
+	lacks := make([]draft.Lack, len(missing))
 	for i, m := range missing {
-		lacks[i] = lack{m, m.Risk().Name}
+		lacks[i] = draft.Lack{Missing: m, Topic: m.Risk().Name}
 	}
 	return lacks
 }

@@ -43,3 +43,33 @@ func TestJudgeRefusesAnUnknownTopic(t *testing.T) {
 		t.Errorf("got %v, want an error that names the topic", err)
 	}
 }
+
+func TestJudgeWordsTheRemediesForLacks(t *testing.T) {
+	const (
+		folder = "send_folder=True sends the other files of the current folder\n"
+		public = "without group=, all machines of the grid can read the files and variables that you send\n"
+	)
+	for lacks, want := range map[string]string{
+		`{"kind": "file", "name": "a.ini"}, {"kind": "file", "name": "b.ini"}`:                                         `use inputs=["a.ini", "b.ini"]` + "\n" + public,
+		`{"kind": "file", "name": "conf"}, {"kind": "file", "name": "conf/x"}`:                                         `use inputs=["conf"]` + "\n" + folder + public,
+		`{"kind": "file", "name": "conf/*", "covers_password": true}`:                                                  "name the files in inputs=\n" + folder,
+		`{"kind": "file", "name": "the current folder", "value": "."}`:                                                 "name the files in inputs=\n" + folder + public,
+		`{"kind": "variable", "name": "RATE"}`:                                                                         `use env=["RATE"]` + "\n" + public,
+		`{"kind": "disallowed", "name": "/d/a", "value": "/d"}, {"kind": "disallowed", "name": "/d/b", "value": "/d"}`: `use allow=["/d"]` + "\n" + public,
+		`{"kind": "folder", "name": "out"}`:                                                                            "create the folder in the function, with os.makedirs(..., exist_ok=True)\n",
+		`{"name": "sys.argv", "topic": "value:sys.argv", "remedy": "pass them"}`:                                       "pass them\n",
+	} {
+		e, err := judged(t, `{"public": true, "evidence": [{"offered": ["conf/x"], "lacks": [`+lacks+`]}]}`)
+		if err != nil || e.Error == nil || !strings.HasPrefix(e.Error.Hint, want+"or, to accept that") {
+			t.Errorf("%s: got %+v, %v; want the hint %q", lacks, e.Error, err, want)
+		}
+	}
+}
+
+func TestJudgeReturnsTheNotesAboutLacks(t *testing.T) {
+	e, err := judged(t, `{"evidence": [{"lacks": [{"kind": "file", "name": "texts", "reason": "an argument", "topic": "unknown"}]}]}`)
+	want := []noticeParts{{"warning", "calls lack texts (an argument)", `use inputs=["texts"]`, "unknown"}}
+	if err != nil || e.Error != nil || !slices.Equal(e.Notices, want) {
+		t.Errorf("got %+v, %v; want %+v", e, err, want)
+	}
+}

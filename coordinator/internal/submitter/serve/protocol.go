@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -153,13 +154,14 @@ type header struct {
 
 type helloEvent struct {
 	header
-	Protocol int      `json:"protocol"`
-	Revision int      `json:"revision"`
-	Version  string   `json:"version"`
-	Cores    int      `json:"cores"`
-	Scratch  string   `json:"scratch"`
-	Cache    string   `json:"cache"`
-	Requests []string `json:"requests"`
+	Protocol    int               `json:"protocol"`
+	Revision    int               `json:"revision"`
+	Version     string            `json:"version"`
+	Cores       int               `json:"cores"`
+	Scratch     string            `json:"scratch"`
+	SecretNames sent.NamePatterns `json:"secret_names"`
+	Cache       string            `json:"cache"`
+	Requests    []string          `json:"requests"`
 }
 
 type poolEvent struct {
@@ -246,25 +248,20 @@ type companionsEvent struct {
 
 type unsentEvent struct {
 	header
-	Missing []lack `json:"missing"`
-}
-
-// lack is a missing thing with its name for the request judge.
-type lack struct {
-	unsent.Missing
-	Topic string `json:"topic"`
+	Missing []draft.Lack `json:"missing"`
 }
 
 type reviewEvent struct {
 	header
 	Mentioned []unsent.Missing `json:"mentioned,omitempty"`
-	Reported  []lack           `json:"reported,omitempty"`
+	Reported  []draft.Lack     `json:"reported,omitempty"`
 }
 
 type judgeEvent struct {
 	header
-	Notes []string    `json:"notes,omitempty"`
-	Error *errorEvent `json:"error,omitempty"`
+	Notes   []string      `json:"notes,omitempty"`
+	Notices []noticeParts `json:"notices,omitempty"` // the notes about lacks
+	Error   *errorEvent   `json:"error,omitempty"`
 }
 
 type describeEvent struct {

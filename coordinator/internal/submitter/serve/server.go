@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -95,7 +96,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	cores := s.backend.cores(ctx)
 	s.out.send(helloEvent{
 		header: header{Event: "hello"}, Protocol: protocolVersion, Revision: protocolRevision, Version: o.Version, Cores: cores, Scratch: scratch,
-		Cache: filepath.Dir(s.temp), Requests: fileRequests(),
+		SecretNames: sent.NamesInMemory(), Cache: filepath.Dir(s.temp), Requests: fileRequests(),
 	})
 	if err := undo.Prune(); err != nil {
 		s.warn(err)

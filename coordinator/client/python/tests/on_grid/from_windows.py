@@ -82,7 +82,7 @@ class FromWindows(ProjectTest):
                 ("Path(x).write_text('')", "why?.txt"),
             ]]
         self.assertEqual([future.result() for future in futures], [([], [], []), "Größe €\n", False, 0])
-        for text in (r"the Windows path data\*.csv", "the match of data/*.CSV", r"the Windows path data\Köln 東.csv",
+        for text in (r"data\*.csv (mentioned in", "data/*.CSV (mentioned in", r"the Windows path data\Köln 東.csv",
                      "can store only as why_.txt", "a PC cannot use your locale"):
             with self.subTest(text):
                 self.assertIn(text, f"{errors[0]}{errors[1]}{self.stderr.getvalue()}")

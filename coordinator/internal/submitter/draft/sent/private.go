@@ -34,17 +34,40 @@ func LooksPrivate(file string) bool {
 	return false
 }
 
+const (
+	secretWords = `(?i)passw|passphrase|secret|credential|(api|access|private|license|auth)[_-]?(key|token)|^token$`
+	// propertyWords end the name of a fact about a credential, and keyUses start the name of a key in a table.
+	propertyWords, keyUses = `(file|path|dir|limit|count|name|type|pattern|column)$`, `sort|join|group|primary`
+)
+
 var (
 	// setting captures a name, and its literal value or default.
 	setting = regexp.MustCompile(`([\w-]+)(?:="?\$\{\w+:?[-=]|=|:[-=])(?:\$?'([^'\s][^'\n]{0,8})|"?([^\s"'$;}\x60][^\s"';}]{0,8}))`)
 	// A secretName counts with any value. A vagueName has other uses too, so it counts only with a value as long as a password.
-	secretName   = regexp.MustCompile(`(?i)passw|passphrase|secret|credential|(api|access|private|license|auth)[_-]?(key|token)|^token$`)
+	secretName   = regexp.MustCompile(secretWords)
 	vagueName    = regexp.MustCompile(`(?i)(pass|pwd|token|_key|(^|[_-])(pw|auth)|_pat|(?-i:^PAT|[A-Z]KEY))(_|\d*$)`)
-	harmlessName = regexp.MustCompile(`(?i)[_-](file|path|dir|limit|count|name|type|pattern|column)$|(com|over)pass|secret(ion|or|ar|ed)|` +
-		`^-*(sort|join|group|primary|first|low|high|band|by)[_-]?(key|pass)$`)
+	harmlessName = regexp.MustCompile(`(?i)[_-]` + propertyWords + `|(com|over)pass|secret(ion|or|ar|ed)|` +
+		`^-*(` + keyUses + `|first|low|high|band|by)[_-]?(key|pass)$`)
 	loginInWords = regexp.MustCompile(`://[^/:@\s]*:([^/@\s${<%]|%\d)[^/@\s]*@|(\b[Bb]earer|--password) ["']?[^\s$"'{<%,+-]|` +
 		`\bmysql\w* (.* )?-p[^\s$"]|\bcurl (.* )?-u ?\S+:[^\s$"]`)
 )
+
+// NamePatterns has regular expressions for the names of credentials, in the syntax that Go and Python share.
+type NamePatterns struct {
+	Secret   string `json:"secret"`
+	Vague    string `json:"vague"`
+	Harmless string `json:"harmless"` // overrides the others
+}
+
+// NamesInMemory returns the patterns with which a client searches its own variables and objects. They cover more names than the search
+// of files does, because they are not applied to prose or data.
+func NamesInMemory() NamePatterns {
+	return NamePatterns{
+		Secret:   secretWords + `|(^|_)(pass|pw)$|pwd$|^authorization$|connection_string`,
+		Vague:    vagueName.String(),
+		Harmless: `(?i)_` + propertyWords + `|^(` + keyUses + `)_key$`,
+	}
+}
 
 // MayHoldCredentials reports whether shell code seems to contain a password or key, also in a comment.
 func MayHoldCredentials(code string) bool {

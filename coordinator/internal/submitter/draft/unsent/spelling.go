@@ -9,16 +9,20 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/winpath"
 )
 
-// appendedGlob matches the text that a script appends to a computed folder, as in folder + r"\*.csv".
-var appendedGlob = regexp.MustCompile(`^\*?\\[\w-]*\*[\w-]*\.\w+$`)
+var (
+	// appendedGlob matches the text that a script appends to a computed folder, as in folder + r"\*.csv".
+	appendedGlob = regexp.MustCompile(`^\*?\\[\w-]*\*[\w-]*\.\w+$`)
+	// folderOrExtension tells a path with slashes from most labels and regular expressions.
+	folderOrExtension = regexp.MustCompile(`^(\./)?[\pL\pN_][^/*?]*/|^\./[\pL\pN_]|[^/]\.\w+$`)
+)
 
 // checkSpelling adds a path or glob that finds files only on Windows, even if they are sent.
 func (f *finder) checkSpelling(m mention) {
 	switch {
 	case !f.job.RunsOnLinux:
-	case strings.Contains(m.text, `\`) && f.isWindowsPath(m):
+	case strings.Contains(m.text, `\`) && (f.isWindowsPath(m) || f.differsBelowArgument(m.text)):
 		f.add(Spelling, m.text, m.reason()+", with a backslash")
-	case f.job.IgnoresCase && !m.computed && f.dependsOnCase(m):
+	case f.job.IgnoresCase && (!m.computed && f.dependsOnCase(m) || f.differsBelowArgument(m.text)):
 		f.add(Spelling, m.text, m.reason()+", in another letter case than some of its files")
 	}
 }
@@ -46,6 +50,28 @@ func (f *finder) dependsOnCase(m mention) bool {
 	lowerCase := strings.ToLower(pattern)
 	for name := range f.sent {
 		if !matches(pattern, name) && matches(lowerCase, strings.ToLower(name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// differsBelowArgument reports whether a name or glob matches a sent file or folder only on Windows, if it is appended to some path.
+// A glob with backslashes and brackets, which isWindowsPath takes for a regular expression, also counts if it matches an unsent file.
+func (f *finder) differsBelowArgument(text string) bool {
+	name, hasBackslash := winpath.ToSlash(text), strings.Contains(text, `\`)
+	if !f.job.GetsPaths || !folderOrExtension.MatchString(name) {
+		return false
+	}
+	if hasBackslash && strings.Contains(name, "[") {
+		if lacks, _ := f.lacksMatch(path.Clean(name)); lacks {
+			return true
+		}
+	}
+	pattern := "**/" + strings.TrimPrefix(strings.TrimPrefix(path.Clean(name), "*/"), "/") + "/**"
+	lowerCase := strings.ToLower(pattern)
+	for name := range f.sent {
+		if matches(lowerCase, strings.ToLower(name)) && (hasBackslash || !matches(pattern, name)) {
 			return true
 		}
 	}

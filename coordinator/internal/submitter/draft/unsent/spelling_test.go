@@ -26,3 +26,22 @@ func TestPathsThatWorkOnlyOnWindows(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesThatAScriptMayAppendToItsArguments(t *testing.T) {
+	j := Job{Dir: newFolder(t, "sub/data/a.csv unsent/b.txt"), Shared: []string{"sub/data/a.csv"}, IgnoresCase: true, RunsOnLinux: true, GetsPaths: true}
+	for code, want := range map[string]string{
+		`x.glob('*.CSV')`:                       "*.CSV",
+		`x / 'A.csv'`:                           "A.csv",
+		`x / 'DATA/*'`:                          "DATA/*",
+		`x + '\\data\\a.csv'`:                   `\data\a.csv`,
+		`glob('data\\[a-c].csv')`:               `data\[a-c].csv`,
+		`glob('unsent\\[a-c].txt')`:             `unsent\[a-c].txt unsent/[a-c].txt?`,
+		`x.glob('*.csv'); 'data/*.csv'; 'Data'`: "",
+		`'data\\d+'; '\\d*'; '.*\\.csv'; '\\alpha'; x.replace('\\', '/')`: "",
+	} {
+		j.Scripts = []Script{{"f", code}}
+		if got := find(j, nil); got != want {
+			t.Errorf("%s: found %q, want %q", code, got, want)
+		}
+	}
+}

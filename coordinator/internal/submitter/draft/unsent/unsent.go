@@ -25,6 +25,7 @@ type Job struct {
 
 	RunsOnLinux bool // some units may
 	IgnoresCase bool // a direct run does, in the names of files
+	GetsPaths   bool // the scripts get paths as arguments, and may append their own names to those
 
 	// OnLocale receives each category, such as LC_COLLATE, in which the scripts need the user's locale. It is optional.
 	OnLocale func(category, locale string)
