@@ -37,6 +37,7 @@ import (
 	"idlegrid/agent/peer/steward"
 	"idlegrid/agent/program/exporter"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -389,10 +390,7 @@ func (a *Agent) onChange(c records.Change) {
 
 func (a *Agent) onMembers() {
 	a.onPoolChange()
-	select {
-	case a.departures <- struct{}{}:
-	default: // a look is due anyway
-	}
+	await.Wake(a.departures)
 }
 
 // watchLessees ends the leases of agents that left gossip and do not answer a dial: gossip alone decides

@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -268,8 +269,5 @@ func (a *Agent) checkOut(ctx context.Context) (revoked bool) {
 }
 
 func (a *Agent) onPoolChange() {
-	select {
-	case a.poolChanged <- struct{}{}:
-	default: // a wake-up is pending
-	}
+	await.Wake(a.poolChanged)
 }

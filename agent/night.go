@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/internal/power"
 	"idlegrid/agent/internal/wake"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -106,10 +107,7 @@ func (n *night) request(ctx context.Context, f func(context.Context) error) erro
 
 // checkSoon brings the next check forward. It does not block.
 func (n *night) checkSoon() {
-	select {
-	case n.checks <- struct{}{}:
-	default:
-	}
+	await.Wake(n.checks)
 }
 
 // run works until ctx ends. It then withdraws the permission to wake the PC, because the machine may be shutting down.

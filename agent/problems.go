@@ -1,6 +1,9 @@
 package agent
 
-import gridv1 "idlegrid/proto/grid/v1"
+import (
+	"idlegrid/jobs/await"
+	gridv1 "idlegrid/proto/grid/v1"
+)
 
 // setProblems stores the problems for the next check-ins, and requests one if they are urgent. See Options.WatchProblems.
 func (a *Agent) setProblems(problems []*gridv1.MachineProblem, urgent bool) {
@@ -8,8 +11,5 @@ func (a *Agent) setProblems(problems []*gridv1.MachineProblem, urgent bool) {
 	if !urgent {
 		return
 	}
-	select {
-	case a.problemsChanged <- struct{}{}:
-	default: // a request is pending
-	}
+	await.Wake(a.problemsChanged)
 }

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -19,10 +20,7 @@ func (a *Agent) newStopper() *stopper.Stopper {
 }
 
 func (a *Agent) wakeStopper() {
-	select {
-	case a.stops <- struct{}{}:
-	default: // A check is already due.
-	}
+	await.Wake(a.stops)
 }
 
 // publishStops journals a report of stopped units, and sends it to the shard's stewards. One that misses it gets it in the next sync.

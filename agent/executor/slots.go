@@ -3,6 +3,8 @@ package executor
 import (
 	"context"
 	"sync/atomic"
+
+	"idlegrid/jobs/await"
 )
 
 // slotCounter is a semaphore that may be overdrawn, because a paused unit takes its slots back without waiting.
@@ -44,8 +46,5 @@ func (s *slotCounter) overdraw(n int) { s.free.Add(-int64(n)) }
 
 func (s *slotCounter) release(n int) {
 	s.free.Add(int64(n))
-	select {
-	case s.freed <- struct{}{}:
-	default:
-	}
+	await.Wake(s.freed)
 }

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/service"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // answerTimeout bounds the wait for a daemon that its service manager has started.
@@ -141,10 +142,8 @@ func awaitAnswer(ctx context.Context, state string) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, 200*time.Millisecond) {
 			return err
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"idlegrid/agent/internal/inhibitor"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -52,10 +53,7 @@ func (w *watch) keep(ctx context.Context) {
 			w.log.Warn("cannot see sleep and shutdown of this machine, trying again", "err", err)
 			last = text
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(w.again):
-		}
+		await.Sleep(ctx, w.again)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"idlegrid/jobs/await"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -26,10 +28,7 @@ func Serve(ctx context.Context, s Service, run func(context.Context) error) erro
 	cutting.Go(func() {
 		for ctx.Err() == nil {
 			_ = cutLog(s.macLog(), logSize) // There is none, or there will be another time: no reason to stop.
-			select {
-			case <-ctx.Done():
-			case <-time.After(logEvery):
-			}
+			await.Sleep(ctx, logEvery)
 		}
 	})
 	defer cutting.Wait()

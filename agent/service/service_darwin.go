@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -233,10 +234,7 @@ func (s Service) unload(ctx context.Context) error {
 		if gone != nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
+		await.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 

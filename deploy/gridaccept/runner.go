@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 // The timeouts of all steps together must stay below the workflow's.
@@ -196,10 +198,8 @@ func (r *runner) await(check func() error) error {
 }
 
 func (r *runner) sleep(d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-r.ctx.Done():
+	if !await.Sleep(r.ctx, d) {
 		return r.ctx.Err()
 	}
+	return nil
 }

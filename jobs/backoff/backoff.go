@@ -1,7 +1,10 @@
 // Package backoff computes the pauses between retries.
 package backoff
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+)
 
 // Doubling is a sequence of pauses that starts at First and doubles up to Max. It has no state: a caller keeps either its last
 // pause or its number of failures, and adds jitter if it needs any.
@@ -25,3 +28,6 @@ func (d Doubling) After(pauses int) time.Duration {
 	}
 	return d.First << pauses
 }
+
+// Jitter changes a period by up to a tenth, so that machines do not act in step.
+func Jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }

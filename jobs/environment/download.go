@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/notice"
 )
 
@@ -107,9 +108,7 @@ func (r *resolver) downloadWithRetries(ctx context.Context, address string, p Pa
 		if err == nil || attempt == downloadAttempts || jobs.KindOf(err) != jobs.Unavailable {
 			return err
 		}
-		select {
-		case <-time.After(time.Duration(attempt) * retryDelay):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, time.Duration(attempt)*retryDelay) {
 			return context.Cause(ctx)
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/agent/service"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/tools"
 )
@@ -171,10 +172,7 @@ func (d *daemon) once(ctx context.Context) error {
 				wait = retry.First
 			}
 			d.log.Warn("cannot restart yet", "err", err, "again_in", wait)
-			select {
-			case <-ctx.Done():
-			case <-time.After(wait):
-			}
+			await.Sleep(ctx, wait)
 		}
 		d.side.serve(d.log)
 		d.running.Store(d.agent)

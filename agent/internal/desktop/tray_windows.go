@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -92,9 +93,6 @@ func (t *tray) serveClicks(ctx context.Context, item *systray.MenuItem, action A
 				t.log.Warn("cannot show a message", "message", message, "err", err)
 			}
 		}
-		select {
-		case t.changed <- struct{}{}:
-		default:
-		}
+		await.Wake(t.changed)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/harvest/signals"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -345,10 +346,7 @@ func (h *Harvest) save(now time.Time) error {
 }
 
 func (h *Harvest) wake() {
-	select {
-	case h.woken <- struct{}{}:
-	default: // a look is due anyway
-	}
+	await.Wake(h.woken)
 }
 
 // Working says whether units run. While they do, signals are looked at often.

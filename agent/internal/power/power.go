@@ -12,6 +12,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -55,10 +57,7 @@ func (k *Keeper) Set(awake bool) {
 	if k.wanted.Swap(awake) == awake {
 		return
 	}
-	select {
-	case k.changed <- struct{}{}:
-	default:
-	}
+	await.Wake(k.changed)
 }
 
 // Close allows sleep again.
@@ -82,10 +81,7 @@ func (k *Keeper) run(ctx context.Context, inhibit Inhibitor, log *slog.Logger) {
 			warned = true
 			log.Warn("cannot keep this PC awake", "err", err, "hint", "run gridagent doctor")
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryAfter):
-		}
+		await.Sleep(ctx, retryAfter)
 	}
 }
 

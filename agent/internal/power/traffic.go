@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"idlegrid/jobs/await"
+
 	"github.com/shirou/gopsutil/v3/common"
 	"github.com/shirou/gopsutil/v3/net"
 )
@@ -36,10 +38,8 @@ func checkNoTraffic(ctx context.Context, read func(context.Context) (traffic, er
 	if err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
+	if !await.Sleep(ctx, trafficSample) {
 		return ctx.Err()
-	case <-time.After(trafficSample):
 	}
 	after, err := read(ctx)
 	switch seconds := time.Since(start).Seconds(); {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -41,10 +42,8 @@ func sleepUntil(ctx context.Context, due time.Time, suspend func(context.Context
 		if now.After(due) {
 			return 0, jobs.WithHint(errors.New("this PC did not sleep, or woke at once"), "look for the cause in the system's log")
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, trialPoll) {
 			return 0, ctx.Err()
-		case <-time.After(trialPoll):
 		}
 	}
 	switch late = now.Sub(due); {

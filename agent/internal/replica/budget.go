@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 // minFailurePause follows every failed transfer, because some bytes move before a refusal arrives.
@@ -56,10 +58,7 @@ func (b *Budget) await(ctx context.Context, bytes int64, deadline time.Time) (re
 		if ok || freeAt.After(deadline) {
 			return freeAt, ok
 		}
-		select {
-		case <-time.After(time.Until(freeAt)):
-		case <-ctx.Done():
-		}
+		await.Sleep(ctx, time.Until(freeAt))
 	}
 	return time.Time{}, false
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
-	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
@@ -53,6 +51,3 @@ func (e Env) eligible() []peer.Member {
 func (e Env) fetch(ctx context.Context, claim blobs.Claim, b jobs.Blob, known ...jobs.AgentID) error {
 	return e.Peers.Fetch(ctx, claim, b, peer.Sources(e.Self, b.Digest, e.Members(), known...))
 }
-
-// jitter varies d by a tenth either way, so that agents that start together do not act together.
-func jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }

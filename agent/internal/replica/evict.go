@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -45,7 +46,7 @@ func (j *Janitor) keepHeadroom(ctx context.Context, released <-chan struct{}) {
 			return
 		case <-released:
 			backoffUntil = time.Time{}
-		case <-time.After(jitter(maintainEvery)):
+		case <-time.After(backoff.Jitter(maintainEvery)):
 		}
 		j.measureDisk()
 		quota := j.Store.Usage().Quota

@@ -7,6 +7,8 @@ import (
 
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
+	"idlegrid/jobs/backoff"
 )
 
 // maintainEvery is the period of each of the Janitor's duties.
@@ -64,13 +66,11 @@ func (j *Janitor) Run(ctx context.Context, released <-chan struct{}) {
 // whileWritable runs a duty periodically. The first run waits for a period too, so that the pool is known by then.
 func (j *Janitor) whileWritable(ctx context.Context, duty func(context.Context)) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, backoff.Jitter(maintainEvery)) {
 			return
-		case <-time.After(jitter(maintainEvery)):
-			if j.DiskError() == nil {
-				duty(ctx)
-			}
+		}
+		if j.DiskError() == nil {
+			duty(ctx)
 		}
 	}
 }

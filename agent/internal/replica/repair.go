@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/record"
 )
 
@@ -93,7 +94,7 @@ func (r *Repairer) Counts(shard jobs.ShardID) (peer.BlobCounts, bool) {
 // Run repairs until ctx ends. A signal on changed means that reports have arrived or that the pool has changed.
 func (r *Repairer) Run(ctx context.Context, changed <-chan struct{}) {
 	defer r.background.Wait()
-	full := time.NewTimer(jitter(fullRoundEvery))
+	full := time.NewTimer(backoff.Jitter(fullRoundEvery))
 	defer full.Stop()
 	var quick <-chan time.Time // nil: no quick round is scheduled
 	for {
@@ -110,7 +111,7 @@ func (r *Repairer) Run(ctx context.Context, changed <-chan struct{}) {
 			quick = nil
 			r.quickRound(ctx)
 		case <-full.C:
-			next := jitter(fullRoundEvery)
+			next := backoff.Jitter(fullRoundEvery)
 			if !r.fullRound(ctx) {
 				next = min(next, max(r.Budget.wait(), time.Second))
 			}

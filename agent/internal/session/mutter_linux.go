@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"idlegrid/jobs/await"
+
 	"github.com/godbus/dbus/v5"
 )
 
@@ -71,10 +73,7 @@ func (m *mutterIdle) tell(watch uint32) {
 	case m.fired <- watch:
 	default: // more than anybody set
 	}
-	select {
-	case m.inputs <- struct{}{}:
-	default: // it is said already
-	}
+	await.Wake(m.inputs)
 }
 
 func (m *mutterIdle) ask(ctx context.Context) (time.Duration, error) {

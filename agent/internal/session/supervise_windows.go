@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 )
 
@@ -51,10 +52,8 @@ func Supervise(ctx context.Context, log *slog.Logger, helper func() error) error
 		if time.Since(started) > lasting {
 			delay = retry.First
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, delay) {
 			return nil
-		case <-time.After(delay):
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"idlegrid/jobs/await"
+
 	"github.com/godbus/dbus/v5"
 )
 
@@ -151,10 +153,7 @@ func (w *wayland) set(since time.Time) {
 }
 
 func (w *wayland) tell() {
-	select {
-	case w.inputs <- struct{}{}:
-	default: // it is said already
-	}
+	await.Wake(w.inputs)
 }
 
 // answer gives the first answer; later ones are for idle.

@@ -35,6 +35,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/release"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -185,10 +186,7 @@ func (c *Client) Report() (*gridv1.UpgradeReport, *gridv1.UpgradeNeeds, func(*gr
 }
 
 func (c *Client) wake() {
-	select {
-	case c.answered <- struct{}{}:
-	default: // a wake-up is pending
-	}
+	await.Wake(c.answered)
 }
 
 // Run works until ctx ends. It then withdraws a request that the updater has not taken yet.

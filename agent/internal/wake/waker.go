@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -119,10 +120,7 @@ func (w *Waker) Wake(need Need) (coming int) {
 	}
 	if len(calls) > 0 {
 		w.queue = append(w.queue, calls...)
-		select {
-		case w.queued <- struct{}{}:
-		default:
-		}
+		await.Wake(w.queued)
 	}
 	for _, h := range w.history {
 		if _, hasData := h.pc.byJob[KeyOf(need.Job)]; hasData && isPending(s.Now, h.comingUntil, maxComing) {
@@ -258,10 +256,8 @@ func (w *Waker) remember(pc *Notice, sent, answered bool) {
 // awaitStart counts a PC as coming while it may not work yet, so that no further PC is woken in its place.
 func (w *Waker) awaitStart(ctx context.Context, pc *Notice) {
 	for range maxStartDelay / (startTime / 2) {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, startTime/2) {
 			return
-		case <-time.After(startTime / 2):
 		}
 		attempt, cancel := context.WithTimeout(ctx, greetTimeout)
 		reply, err := w.greet(attempt, pc)

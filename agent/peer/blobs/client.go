@@ -8,13 +8,13 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -87,9 +87,7 @@ func (c *Client) enter(ctx context.Context, m peer.Member, kind int) (leave func
 	for c.transfers.Add(1) > c.Throttle.ownPlaces() {
 		c.transfers.Add(-1)
 		report(ctx, waiting)
-		select {
-		case <-time.After(retryPause(0)):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, retryPause(0)) {
 			leavePeer()
 			return nil, context.Cause(ctx)
 		}

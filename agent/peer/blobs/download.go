@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 )
 
@@ -225,10 +226,8 @@ func (d *download) awaitNextRound() error {
 		return jobs.Errorf(kind, "fetch blob %s: none of %d peers gave it: %w", short(d.blob.Digest), len(r.failures), errors.Join(r.failures...))
 	}
 	report(d.ctx, waiting)
-	select {
-	case <-d.ctx.Done():
+	if !await.Sleep(d.ctx, retryPause(d.rounds)) {
 		return context.Cause(d.ctx)
-	case <-time.After(retryPause(d.rounds)):
 	}
 	d.rounds++
 	d.beginRound()

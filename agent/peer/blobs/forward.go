@@ -11,6 +11,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -217,10 +218,8 @@ func (s *Service) fetchForPut(ctx context.Context, h header) error {
 	if jobs.KindOf(err) != jobs.NotFound {
 		return err
 	}
-	select {
-	case <-time.After(storePause):
-		return s.o.Fetch(ctx, h.claim, h.blob, h.source)
-	case <-ctx.Done():
+	if !await.Sleep(ctx, storePause) {
 		return errors.Join(err, context.Cause(ctx))
 	}
+	return s.o.Fetch(ctx, h.claim, h.blob, h.source)
 }

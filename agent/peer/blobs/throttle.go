@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"idlegrid/jobs/await"
+
 	"golang.org/x/time/rate"
 )
 
@@ -79,10 +81,8 @@ func (t *Throttle) Take(ctx context.Context, bytes int, maxWait time.Duration) e
 			now := time.Now()
 			delay = l.ReserveN(now, n).DelayFrom(now)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, min(delay, left)) {
 			return ctx.Err()
-		case <-time.After(min(delay, left)):
 		}
 		bytes -= n
 	}

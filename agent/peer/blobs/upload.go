@@ -11,6 +11,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -130,10 +131,7 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 				p.advance(received - counted)
 				counted = received
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(askEvery):
-			}
+			await.Sleep(ctx, askEvery)
 		}
 	}
 	first := time.AfterFunc(askEvery, poll)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // Disk is what is known of the disk under a state folder: whoever writes there does it through Do. A write that
@@ -33,7 +34,7 @@ func (d *Disk) Do(write func() error) error {
 	if d == nil {
 		return write()
 	}
-	defer time.AfterFunc(overdueAfter, func() { signal(d.overdue) }).Stop()
+	defer time.AfterFunc(overdueAfter, func() { await.Wake(d.overdue) }).Stop()
 	err := d.try(write)
 	var known *jobs.Error
 	if err != nil && !errors.Is(err, fs.ErrClosed) && !errors.As(err, &known) {
@@ -55,17 +56,9 @@ func (d *Disk) set(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.err == nil && err != nil {
-		signal(d.failed)
+		await.Wake(d.failed)
 	}
 	d.err = err
-}
-
-// signal puts a token into a channel, unless it has one.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // Recover makes the disk good if a write works.

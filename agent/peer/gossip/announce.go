@@ -3,6 +3,8 @@ package gossip
 import (
 	"math/rand/v2"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 // Update changes what this member says of itself. Cores go out at most every max(10 s, 1.5 s a member), and no more often
@@ -19,7 +21,7 @@ func (g *Gossip) Update(change func(*State)) error {
 		return err
 	}
 	g.state = next
-	signal(g.dirty)
+	await.Wake(g.dirty)
 	return nil
 }
 

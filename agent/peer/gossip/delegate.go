@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -126,9 +127,9 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.g.epochs.joined(s)
 	d.g.silence.end(s.member.Address)
 	if d.g.roster.put(s, time.Now()) {
-		signal(d.g.superseded)
+		await.Wake(d.g.superseded)
 	}
-	signal(d.g.changed)
+	await.Wake(d.g.changed)
 }
 
 // NotifyUpdate lists what changed of a member.
@@ -142,7 +143,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 		if address, err := addressOf(n); err == nil {
 			d.g.silence.end(address.String())
 		}
-		signal(d.g.changed)
+		await.Wake(d.g.changed)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // keySize is that of AES-256: memberlist would take shorter keys too.
@@ -274,7 +275,7 @@ func (g *Gossip) Close() error {
 }
 
 // Expel drops the members that were revoked since they came.
-func (g *Gossip) Expel() { signal(g.superseded) }
+func (g *Gossip) Expel() { await.Wake(g.superseded) }
 
 // Stranger returns the address of one whose claim was refused since the last call because its voucher does not hold
 // here, and "" where there was none. After the authority's key was replaced that may be a good member, whose issuer a
@@ -300,14 +301,6 @@ type counters struct{ refused, malformed, dropped atomic.Uint64 }
 func (g *Gossip) Stats() Stats {
 	return Stats{
 		Refused: g.stats.refused.Load(), Malformed: g.stats.malformed.Load(), Dropped: g.stats.dropped.Load(),
-	}
-}
-
-// signal tells the one receiver of c that there is something to do; it need not know how much.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

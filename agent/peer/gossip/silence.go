@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 )
 
@@ -86,10 +87,8 @@ func (g *Gossip) Probe(ctx context.Context, members []peer.Member, enough func(s
 				g.start(func() { g.dial(ctx, m) })
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, pingInterval) {
 			return nil
-		case <-time.After(pingInterval):
 		}
 		silent = g.silence.filter(silent, func(awaited, _ bool) bool { return awaited })
 	}
@@ -114,13 +113,13 @@ func (g *Gossip) dial(ctx context.Context, m peer.Member) {
 // not notified, so a peer with a bad link cannot remove members from their lists.
 func (g *Gossip) Exclude(silent []peer.Member) {
 	g.silence.exclude(silent)
-	signal(g.changed)
-	signal(g.excluded)
+	await.Wake(g.changed)
+	await.Wake(g.excluded)
 }
 
 func (g *Gossip) endSilence(address string) {
 	if g.silence.end(address) {
-		signal(g.changed)
+		await.Wake(g.changed)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -69,7 +70,7 @@ func (t *transport) readPackets() {
 			return
 		}
 		if err != nil { // such as Windows' word that an earlier packet found no listener
-			if !t.pause(readPause) {
+			if !await.Sleep(t.g.ctx, readPause) {
 				return
 			}
 			continue
@@ -86,17 +87,6 @@ func (t *transport) readPackets() {
 		case <-t.g.ctx.Done():
 			return
 		}
-	}
-}
-
-func (t *transport) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-t.g.ctx.Done():
-		return false
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -41,7 +42,7 @@ func (n *Node) doubtJob(id jobs.JobID) {
 		return
 	}
 	if job, err := n.Store.Job(id); err == nil && n.gridTime().Sub(job.Manifest.Created) > time.Minute {
-		notify(n.doubts)
+		await.Wake(n.doubts)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -102,7 +103,7 @@ func (n *Node) compared(with jobs.KeyID, sent, shown, received time.Time) {
 			"ahead", clock.Ahead, "peers", clock.Compared)
 	case changed:
 		n.log.Info("this machine's clock is right again", "ahead", clock.Ahead, "peers", clock.Compared)
-		notify(n.sweepNow)
+		await.Wake(n.sweepNow)
 	}
 }
 
@@ -118,9 +119,9 @@ func (n *Node) watchClock(ctx context.Context) {
 			wasOff := n.Clock().Off
 			n.clocks.reset()
 			n.recontact()
-			notify(n.renewNow)
+			await.Wake(n.renewNow)
 			if step < 0 || wasOff {
-				notify(n.sweepNow)
+				await.Wake(n.sweepNow)
 			}
 		}
 		return stepEvery
@@ -131,7 +132,7 @@ func (n *Node) watchClock(ctx context.Context) {
 func (n *Node) recontact() {
 	n.Woke()
 	n.reachAnew.Store(true)
-	notify(n.reachNow)
+	await.Wake(n.reachNow)
 }
 
 // Clock returns how this machine's clock compares with those of peers.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs/backoff"
 )
 
 // probeEvery is how often a peer with a bad disk tries whether it can write again.
@@ -51,7 +52,7 @@ func (n *Node) keepDisk(ctx context.Context) {
 
 // awaitDisk returns when a write has worked; false: ctx ended before.
 func (n *Node) awaitDisk(ctx context.Context) bool {
-	timer := time.NewTimer(jitter(probeEvery))
+	timer := time.NewTimer(backoff.Jitter(probeEvery))
 	defer timer.Stop()
 	for n.Disk() != nil {
 		select {
@@ -60,7 +61,7 @@ func (n *Node) awaitDisk(ctx context.Context) bool {
 		case <-timer.C:
 		}
 		n.disk.Recover(func() error { return errors.Join(n.Store.Probe(), n.Blobs.Probe(), n.announce(), n.saveSelf()) })
-		timer.Reset(jitter(probeEvery))
+		timer.Reset(backoff.Jitter(probeEvery))
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -49,7 +50,7 @@ func (n *Node) keepJoined(ctx context.Context) {
 			n.join(ctx, n.missed(others, unseen))
 		case !time.Now().Before(again):
 			n.join(ctx, n.coordinatorFirst(unseen))
-			again = time.Now().Add(jitter(rejoinEvery))
+			again = time.Now().Add(backoff.Jitter(rejoinEvery))
 		}
 		n.searched.Store(true)
 		if stranger := n.gossip.Load().Stranger(); stranger != "" {
@@ -65,7 +66,7 @@ func (n *Node) keepJoined(ctx context.Context) {
 		n.keyRefused.Store(false)
 		n.learnCoordinator(others)
 		n.savePeers(others)
-		return jitter(time.Minute)
+		return backoff.Jitter(time.Minute)
 	})
 	n.savePeers(n.others())
 }

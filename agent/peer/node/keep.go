@@ -65,9 +65,6 @@ func everyOrWhen(ctx context.Context, wake <-chan struct{}, f func() time.Durati
 	}
 }
 
-// jitter spreads d by a tenth either way, so that a pool that starts at 8:30 does not act in step.
-func jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }
-
 // keepReachable asks peers to dial back and says in gossip whether one could. A peer that nobody can dial
 // keeps no ledgers and no blobs of others. Who is alone for a while, and has tried the addresses that it knows, counts as
 // reachable: there is nobody to ask and nobody to mislead, and a pool of one must be able to work without its coordinator. A
@@ -116,14 +113,14 @@ func (n *Node) keepReachable(ctx context.Context) {
 		if !reply.GetUnlisted() {
 			unlisted = 0
 		} else if unlisted++; unlisted < maxUnlisted || time.Since(begun) < outcastEvery {
-			return jitter(listedAgain)
+			return backoff.Jitter(listedAgain)
 		} else if !n.outcast.Swap(true) {
 			n.log.Warn("peers can reach this node but do not list it as a member; rejoining", "asked", unlisted)
 		}
 		if reply != nil {
-			return jitter(reachAgain)
+			return backoff.Jitter(reachAgain)
 		}
-		return jitter(backoff.Doubling{First: reachEvery, Max: reachAgain}.After(failures))
+		return backoff.Jitter(backoff.Doubling{First: reachEvery, Max: reachAgain}.After(failures))
 	})
 }
 

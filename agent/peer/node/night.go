@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -194,7 +195,7 @@ func (n *Node) syncNotices(ctx context.Context, with peer.Member) {
 }
 
 // RefreshNotices syncs the notices soon, with the peer that is most likely to have the newest. It does not block.
-func (n *Node) RefreshNotices() { notify(n.staleNotices) }
+func (n *Node) RefreshNotices() { await.Wake(n.staleNotices) }
 
 // PublishNotice replaces this peer's notice. If it has changed, PublishNotice sends it to peers until ctx ends.
 func (n *Node) PublishNotice(ctx context.Context, content wake.Content) error {

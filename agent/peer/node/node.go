@@ -28,6 +28,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -351,7 +352,7 @@ func (n *Node) startGossip(boot uint64, packets net.PacketConn) error {
 func (n *Node) membersChanged() {
 	n.Notices.SeeMembers(n.Members())
 	n.changed()
-	notify(n.recheck)
+	await.Wake(n.recheck)
 	if n.hooks.OnMembers != nil {
 		n.hooks.OnMembers()
 	}
@@ -366,19 +367,11 @@ func (n *Node) newDialer() *rpc.Dialer {
 
 func (n *Node) recordsChanged(c records.Change) {
 	if c.Scope.Reports {
-		notify(n.recheck)
+		await.Wake(n.recheck)
 	} else if c == (records.Change{Job: c.Job}) {
 		n.doubtJob(c.Job)
 	}
 	call(n.hooks.OnChange, c)
-}
-
-// notify wakes the goroutine that waits on a channel, unless a wake is pending already.
-func notify(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // call runs a hook that may be nil.

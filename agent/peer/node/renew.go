@@ -40,7 +40,7 @@ func (n *Node) keepRenewed(ctx context.Context) {
 		if err == nil {
 			urgentRetry = 0
 			if n.Identity().RenewalDue(n.o.Wall()) { // The coordinator's clock differs by days.
-				return jitter(renewRetry)
+				return backoff.Jitter(renewRetry)
 			}
 			return renewLook
 		}
@@ -49,10 +49,10 @@ func (n *Node) keepRenewed(ctx context.Context) {
 			n.log.Warn("cannot renew the certificate", "ends", n.Identity().Caller().NotAfter, "err", err)
 		}
 		if isRefusal(err) || n.Identity().Caller().ValidAt(n.o.Wall()) {
-			return jitter(renewRetry)
+			return backoff.Jitter(renewRetry)
 		}
 		urgentRetry = backoff.Doubling{First: minUrgentRetry, Max: maxUrgentRetry}.Next(urgentRetry)
-		return jitter(urgentRetry)
+		return backoff.Jitter(urgentRetry)
 	})
 }
 

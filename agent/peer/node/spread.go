@@ -10,6 +10,8 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
+	"idlegrid/jobs/backoff"
 )
 
 const (
@@ -73,7 +75,7 @@ func newSpreader(n *Node) *spreader {
 func (n *Node) Woke() {
 	n.caughtUp.Store(false)
 	n.absences.Add(1)
-	notify(n.woke)
+	await.Wake(n.woke)
 }
 
 // Behind reports whether this peer waits for another to tell it which jobs ended while it was off or slept (P5). That it has
@@ -117,7 +119,7 @@ func (n *Node) keepSpreading(ctx context.Context) {
 			if n.Behind() {
 				again = time.After(askAgain)
 			}
-			round.Reset(jitter(s.round(ctx)))
+			round.Reset(backoff.Jitter(s.round(ctx)))
 		}
 	}
 }
@@ -157,7 +159,7 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 
 // statementAdded has the spreader relay a new statement, which may also allow blobs to be evicted.
 func (n *Node) statementAdded() {
-	notify(n.freeable)
+	await.Wake(n.freeable)
 	n.news.Store(true)
 	n.changed()
 }
@@ -340,7 +342,7 @@ func (n *Node) Learn(ctx context.Context, shard jobs.ShardID, from peer.Member) 
 }
 
 // changed tells the spreader that the pool changed, or that there is a statement to relay.
-func (n *Node) changed() { notify(n.moved) }
+func (n *Node) changed() { await.Wake(n.moved) }
 
 // see notes who may hold blobs now.
 func (n *Node) see() {

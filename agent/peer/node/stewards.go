@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // probedCandidates is how many agents at the top of a shard's ranking are probed with its stewards. If 60 % of the pool are off, these
@@ -29,7 +30,7 @@ func (n *Node) CheckStewards(shard jobs.ShardID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.shards[shard] = true
-	notify(c.due)
+	await.Wake(c.due)
 }
 
 func (c *stewardChecks) take() []jobs.ShardID {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -99,10 +100,8 @@ func RetryBusy(ctx context.Context, timeout time.Duration, call func() error) er
 		if !WorthRetrying(err, time.Since(confirmed)) || time.Since(first) >= timeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, rand.N(pause)) {
 			return err
-		case <-time.After(rand.N(pause)):
 		}
 	}
 }

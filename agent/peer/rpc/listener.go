@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // Caps on what others may hold here. A pool has at most 1,000 peers with one or two connections each.
@@ -126,10 +127,7 @@ func (l *Listener) accept() {
 			return
 		}
 		l.o.Log.Warn("cannot accept connections", "error", err)
-		select {
-		case <-time.After(acceptRetry):
-		case <-l.ctx.Done():
-		}
+		await.Sleep(l.ctx, acceptRetry)
 	}
 }
 

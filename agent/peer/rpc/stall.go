@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -51,10 +52,8 @@ func (p *pooled) awaitStall(ctx context.Context, silence time.Duration) error {
 	first := p.received.Load()
 	last, silentChecks := first, 0
 	for waited := interval; ; waited += interval {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, interval) {
 			return nil
-		case <-time.After(interval):
 		}
 		silentChecks++
 		if now := p.received.Load(); now != last {

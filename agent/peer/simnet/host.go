@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -104,8 +106,8 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	defer cancel()
 	wait := h.net.delay(h.ip, to.Addr())
 	for {
-		if err := sleep(ctx, wait); err != nil {
-			return nil, h.opError("dial", to, err)
+		if !await.Sleep(ctx, wait) {
+			return nil, h.opError("dial", to, ctx.Err())
 		}
 		if h.isDown() {
 			return nil, h.opError("dial", to, net.ErrClosed)
@@ -176,18 +178,6 @@ func (h *Host) stop() {
 	h.mu.Unlock()
 	for _, c := range open {
 		_ = c.Close() // only a second Close fails
-	}
-}
-
-// sleep waits for d or the end of ctx.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

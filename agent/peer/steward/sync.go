@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -107,10 +108,7 @@ func (s *Steward) syncWith(ctx context.Context, shard jobs.ShardID, l *lender, f
 	var err error
 	for try := range syncTries {
 		if try > 0 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(syncRetryAfter):
-			}
+			await.Sleep(ctx, syncRetryAfter)
 		}
 		if state, err = s.o.Learn(ctx, shard, from); err == nil || ctx.Err() != nil {
 			break

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 )
@@ -75,10 +76,8 @@ func (s *Steward) wakeForBacklog(shard jobs.ShardID, l *lender, now time.Time) {
 	l.wake.scheduled = true
 	delay := l.wake.sentAt.Add(wakePeriod).Sub(now)
 	s.spawn(func() {
-		select {
-		case <-s.life.Done():
+		if !await.Sleep(s.life, delay) {
 			return
-		case <-time.After(delay):
 		}
 		s.mu.Lock()
 		l.wake.scheduled = false

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -184,10 +185,7 @@ func (b *Book) Saw(l Look, now time.Time) {
 	age := now.Sub(b.born)
 	if !b.ready && (whole && (!b.made || age >= settleNew) || age >= settleMost) {
 		b.ready = true
-		select {
-		case b.becameReady <- struct{}{}:
-		default:
-		}
+		await.Wake(b.becameReady)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/eviction"
 	"idlegrid/jobs/record"
 )
@@ -248,10 +249,7 @@ func (p *pace) set(frozen bool) {
 	if p.tell != nil {
 		p.tell(frozen)
 	}
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
+	await.Wake(p.changed)
 }
 
 // begin lets a unit begin, or wait to.

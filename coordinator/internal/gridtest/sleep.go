@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -139,10 +140,8 @@ func (p *Power) Skip(asleep time.Duration) {
 
 // Suspend implements agent.Power.
 func (p *Power) Suspend(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
+	if !await.Sleep(ctx, suspendChecks) {
 		return ctx.Err()
-	case <-time.After(suspendChecks):
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -157,10 +156,7 @@ func (p *Power) Suspend(ctx context.Context) error {
 
 // PressSleepButton puts the PC to sleep, whatever it is doing.
 func (p *Power) PressSleepButton() {
-	select {
-	case p.suspends <- struct{}{}:
-	default:
-	}
+	await.Wake(p.suspends)
 }
 
 // RunOtherWork starts a program that uses all cores for a time, and holds no sleep lock.
@@ -309,10 +305,7 @@ func (p *Power) sleepOnce(ctx context.Context, a *agent.Agent, owner *Owner, set
 	if p.LateWarning || !p.Unannounced {
 		err = errors.Join(err, a.Resume(ctx))
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(p.LinkDelay):
-	}
+	await.Sleep(ctx, p.LinkDelay)
 	return err
 }
 
@@ -359,9 +352,6 @@ func (p *Power) awaitWake(ctx context.Context, owner *Owner, alarm time.Time) (c
 			}
 		}
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(ResumeTime):
-	}
+	await.Sleep(ctx, ResumeTime)
 	return cause
 }

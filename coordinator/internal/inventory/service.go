@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -56,10 +57,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 		s.log.Warn("cannot update the inventory", "agent", who.ID, "err", err)
 	}
 	if err == nil && !slices.EqualFunc(namesakes, known, bytes.Equal) {
-		select {
-		case s.namesakesChanged <- struct{}{}:
-		default: // a wake-up is pending
-		}
+		await.Wake(s.namesakesChanged)
 	}
 	key, err := s.node.PacketKeyFor(who.ID)
 	if err != nil {

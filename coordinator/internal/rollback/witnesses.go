@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -47,10 +48,8 @@ func (d *Detector) Check(ctx context.Context, since time.Time) bool {
 		if time.Now().After(deadline) {
 			return false
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, confirmRetry) {
 			return false
-		case <-time.After(confirmRetry):
 		}
 	}
 }

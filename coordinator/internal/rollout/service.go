@@ -32,6 +32,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -238,10 +239,7 @@ func (s *Service) CheckIn(id jobs.AgentID, report *gridv1.UpgradeReport, needs *
 
 // wake makes Run examine the machines. It does not block.
 func (s *Service) wake() {
-	select {
-	case s.changed <- struct{}{}:
-	default: // a wake-up is pending
-	}
+	await.Wake(s.changed)
 }
 
 // Run asks machines to check in when their answer has changed, until ctx ends.
@@ -272,10 +270,8 @@ func (s *Service) Run(ctx context.Context) {
 		case <-s.changed:
 		case <-recheck:
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, refreshPause) {
 			return
-		case <-time.After(refreshPause):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -41,10 +42,7 @@ func (p *placement) placeAll(ctx context.Context, list []jobs.Blob) (int, error)
 	_, err := batch.Transfer(ctx, list, func(_ context.Context, b jobs.Blob) error {
 		sent := make(chan struct{}, 1)
 		markSent := func() {
-			select {
-			case sent <- struct{}{}:
-			default:
-			}
+			await.Wake(sent)
 		}
 		forwarding.Go(func() error {
 			err := p.place(ctx, b, markSent)

@@ -7,6 +7,8 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 // Sizes of this process's own heap, in bytes. The guest's memory is no part of it.
@@ -83,10 +85,7 @@ func startGuard(bound uint64) *guard {
 
 func (g *guard) wake() {
 	g.needed.Store(true)
-	select {
-	case g.woken <- struct{}{}:
-	default: // it looks again anyway
-	}
+	await.Wake(g.woken)
 }
 
 // rest is for a process that runs no guest, maybe for days: nothing is to wake the processor then.

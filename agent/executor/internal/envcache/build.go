@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // sizePollInterval is how often a running build is measured, since install scripts can write any amount.
@@ -222,10 +223,8 @@ func (c *Cache) buildWithin(ctx context.Context, e entry, build BuildFunc, limit
 // poll calls check until it fails or ctx ends. It spends at most a twentieth of the time checking.
 func poll(ctx context.Context, check func() error) error {
 	for wait := sizePollInterval; ; {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 		start := time.Now()
 		if err := check(); err != nil {

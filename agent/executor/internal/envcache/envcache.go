@@ -18,6 +18,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -93,10 +94,8 @@ func (c *Cache) acquire(ctx context.Context, key jobs.Digest, build BuildFunc, t
 		} else if r != nil {
 			return c.buildReserved(ctx, r, build)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, buildPollInterval) {
 			return nil, context.Cause(ctx)
-		case <-time.After(buildPollInterval):
 		}
 	}
 }

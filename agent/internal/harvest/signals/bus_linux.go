@@ -7,6 +7,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 )
 
@@ -47,10 +48,7 @@ func (l *listener) run(ctx context.Context) {
 		if time.Since(begun) > lastRetry {
 			wait = firstRetry
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		await.Sleep(ctx, wait)
 		wait = backoff.Doubling{First: firstRetry, Max: lastRetry}.Next(wait)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 	"unsafe"
 
+	"idlegrid/jobs/await"
+
 	"golang.org/x/sys/windows"
 )
 
@@ -38,10 +40,8 @@ func (m *metered) run(ctx context.Context) {
 		if value := ok && hint.isMetered(); m.value.Swap(value) != value {
 			m.changed()
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, slow) {
 			return
-		case <-time.After(slow):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/agent/internal/local"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -129,12 +130,10 @@ func breathe(ctx context.Context, last, now time.Time) error {
 	if early <= 0 {
 		return nil
 	}
-	select {
-	case <-time.After(early):
-		return nil
-	case <-ctx.Done():
+	if !await.Sleep(ctx, early) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 func (r *reports) add(mine *report) error {

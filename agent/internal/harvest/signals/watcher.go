@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -118,10 +119,7 @@ func (w *Watcher) Working(yes bool) { w.reports.work(yes) }
 func (w *Watcher) Changed() <-chan struct{} { return w.changed }
 
 func (w *Watcher) tell() {
-	select {
-	case w.changed <- struct{}{}:
-	default: // it is said already
-	}
+	await.Wake(w.changed)
 }
 
 // Observe returns what is seen now. It reads what is due and nothing else, so that it may be called at any pace.

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -158,10 +159,7 @@ func (sv *Saver) claim() blobs.Claim {
 
 // SaveNow asks the unit for a checkpoint at once. Any goroutine may call it.
 func (sv *Saver) SaveNow() {
-	select {
-	case sv.saveNow <- struct{}{}:
-	default: // A request is already waiting.
-	}
+	await.Wake(sv.saveNow)
 }
 
 // Lineage returns the runs from whose checkpoints this one resumed. It is valid after Run has returned.

@@ -5,6 +5,8 @@ package loop
 import (
 	"sync/atomic"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 // Event applies the result of a task. It runs in the worker's goroutine.
@@ -39,10 +41,7 @@ func (l *Loop) Go(task func() Event) {
 
 // Nudge asks for a step. It never blocks, and any goroutine may call it.
 func (l *Loop) Nudge() {
-	select {
-	case l.Nudges <- struct{}{}:
-	default: // A step is already due.
-	}
+	await.Wake(l.Nudges)
 }
 
 // Drain runs events until all tasks have ended, including the tasks that those events start.

@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tempdir"
 )
@@ -219,8 +220,5 @@ func (s *server) isIdle() bool {
 }
 
 func (s *server) requestPoolCheck() {
-	select {
-	case s.checkPool <- struct{}{}:
-	default: // One is pending.
-	}
+	await.Wake(s.checkPool)
 }

@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
@@ -106,12 +107,10 @@ func (c *unitCancellation) confirm(ctx context.Context, yes bool) (bool, error) 
 
 func (c *unitCancellation) awaitEnd(ctx context.Context) (err error) {
 	for deadline := time.Now().Add(stopTimeout); err == nil && len(c.matching(isOpen)) > 0 && time.Now().Before(deadline); {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, gridclient.PollEvery) {
 			return context.Cause(ctx)
-		case <-time.After(gridclient.PollEvery):
-			c.units, err = c.job.CurrentUnits(ctx, c.numbers)
 		}
+		c.units, err = c.job.CurrentUnits(ctx, c.numbers)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -37,10 +38,8 @@ func (a Answers) lock(ctx context.Context) (unlock func() error, _ error) {
 		} else if time.Now().After(deadline) {
 			return l.Close, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, lockRetry) {
 			return nil, context.Cause(ctx)
-		case <-time.After(lockRetry):
 		}
 	}
 }

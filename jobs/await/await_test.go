@@ -1,0 +1,31 @@
+package await
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSleepEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		start := time.Now()
+		if !Sleep(ctx, time.Second) || time.Since(start) != time.Second {
+			t.Errorf("a sleep of a second has failed, or took %s", time.Since(start))
+		}
+		if Sleep(ctx, time.Hour) || time.Since(start) != time.Minute {
+			t.Errorf("a sleep past the deadline has succeeded, or ended after %s", time.Since(start))
+		}
+	})
+}
+
+func TestWakeKeepsOneToken(t *testing.T) {
+	c := make(chan struct{}, 1)
+	Wake(c)
+	Wake(c)
+	if len(c) != 1 {
+		t.Errorf("got %d tokens, want 1", len(c))
+	}
+}
