@@ -120,3 +120,11 @@ func pathsIn(err error) (paths []string) {
 func Fault(message, hint string) error {
 	return &Error{Kind: Invalid, Hint: hint, Err: errors.New(message)}
 }
+
+// Ignore returns nil if err is or wraps harmless, and otherwise err.
+func Ignore(err, harmless error) error {
+	if errors.Is(err, harmless) {
+		return nil
+	}
+	return err
+}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -85,10 +86,7 @@ func give(dir *os.Root, uid, gid int) error {
 		if err == nil {
 			err = dir.Lchown(path, uid, gid)
 		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
+		return durable.IgnoreMissing(err)
 	})
 }
 

@@ -40,10 +40,7 @@ func makeUpdaterFolder(folder updater.Folder) error {
 	}
 	attributes := &windows.SecurityAttributes{SecurityDescriptor: descriptor}
 	attributes.Length = uint32(unsafe.Sizeof(*attributes))
-	if err := windows.CreateDirectory(windows.StringToUTF16Ptr(string(folder)), attributes); !errors.Is(err, windows.ERROR_ALREADY_EXISTS) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(windows.CreateDirectory(windows.StringToUTF16Ptr(string(folder)), attributes), windows.ERROR_ALREADY_EXISTS)
 }
 
 func enableUpdater(ctx context.Context, folder updater.Folder) error {

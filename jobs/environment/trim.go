@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/lazy"
 )
 
@@ -55,14 +56,14 @@ func trimCache(cache string, limit int64, now time.Time) error {
 func (e cacheEntry) removeUnlessUsed() error {
 	info, err := os.Lstat(e.path)
 	if err != nil || !info.ModTime().Equal(e.used) {
-		return ignoreMissing(err)
+		return jobs.Ignore(err, fs.ErrNotExist)
 	}
 	return os.RemoveAll(e.path)
 }
 
 func listCacheEntries(folder string) (entries []cacheEntry, err error) {
 	found, err := os.ReadDir(folder)
-	err = ignoreMissing(err)
+	err = jobs.Ignore(err, fs.ErrNotExist)
 	for _, f := range found {
 		if !cacheEntryName().MatchString(f.Name()) {
 			continue
@@ -70,7 +71,7 @@ func listCacheEntries(folder string) (entries []cacheEntry, err error) {
 		if e, readErr := readCacheEntry(filepath.Join(folder, f.Name())); readErr == nil {
 			entries = append(entries, e)
 		} else {
-			err = errors.Join(err, ignoreMissing(readErr))
+			err = errors.Join(err, jobs.Ignore(readErr, fs.ErrNotExist))
 		}
 	}
 	return entries, err
@@ -91,12 +92,4 @@ func readCacheEntry(path string) (e cacheEntry, err error) {
 		return nil
 	})
 	return e, err
-}
-
-// ignoreMissing allows for a new cache, and for another process that trims it at the same time.
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

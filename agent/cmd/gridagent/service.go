@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -35,10 +34,7 @@ func agentService() program.Daemon {
 		Configure: func(s *service.Service) error {
 			resolved, err := features.resolve(s.State)
 			s.Native = resolved.Native
-			if errors.Is(err, fs.ErrPermission) {
-				return nil // --dry-run needs no rights, and a real installation checks them next.
-			}
-			return err
+			return jobs.Ignore(err, fs.ErrPermission) // --dry-run needs no rights, and a real installation checks them next.
 		},
 		Prepare: func(ctx context.Context, to io.Writer, state string) error {
 			if err := upgradeKeys.check(true); err != nil {

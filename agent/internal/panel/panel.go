@@ -116,18 +116,13 @@ func (p *Panel) Run(ctx context.Context) error {
 	if err != nil {
 		err = server.Close() // who still reads is cut off
 	}
-	if e := <-done; !errors.Is(e, http.ErrServerClosed) {
-		err = errors.Join(err, e)
-	}
+	err = errors.Join(err, jobs.Ignore(<-done, http.ErrServerClosed))
 	return err
 }
 
 // Close stops listening where Run was never called. Twice is harmless.
 func (p *Panel) Close() error {
-	if err := p.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(p.listener.Close(), net.ErrClosed)
 }
 
 // URL returns an address that lets in once, within a few minutes.

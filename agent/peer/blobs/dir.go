@@ -374,8 +374,5 @@ func (s *Dir) dropClaim(c Claim, d jobs.Digest) error {
 
 // removeFile removes a file that may be gone already.
 func (s *Dir) removeFile(name string) error {
-	if err := s.root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.IgnoreMissing(s.root.Remove(name))
 }

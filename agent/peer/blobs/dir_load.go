@@ -90,10 +90,7 @@ func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, er
 }
 
 func ignorePermission(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
-		return nil
-	}
-	return err
+	return jobs.Ignore(err, fs.ErrPermission)
 }
 
 // refTime returns the modification time of a ref, or now if that is unknown or in the future.

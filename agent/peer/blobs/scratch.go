@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"sync"
 	"time"
@@ -26,10 +25,7 @@ func (s *Dir) WriteScratch(folder string, b jobs.Blob, r io.Reader) (path string
 	}
 	remove = sync.OnceValue(func() error {
 		s.release(b.Size)
-		if err := durable.RetryWhileOpen(func() error { return os.Remove(f.Name()) }); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return durable.IgnoreMissing(durable.RetryWhileOpen(func() error { return os.Remove(f.Name()) }))
 	})
 	err = errors.Join(copyVerified(f, b, paced{Reader: r, throttle: s.Throttle}), f.Close())
 	if err == nil {

@@ -60,9 +60,7 @@ func WriteStream(dir *os.Root, name string, perm fs.FileMode, write func(io.Writ
 	}
 	if err != nil {
 		// The file may never have been made; the first error is the one that counts.
-		if e := dir.Remove(temp); e != nil && !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, IgnoreMissing(dir.Remove(temp)))
 		return fmt.Errorf("write %s in %s: %w", name, dir.Name(), err)
 	}
 	failpoint.Hit("durable.renamed")
@@ -84,4 +82,12 @@ func writeNew(dir *os.Root, name string, perm fs.FileMode, write func(io.Writer)
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// IgnoreMissing returns nil if err means that a file does not exist, and otherwise err.
+func IgnoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }

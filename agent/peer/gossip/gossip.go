@@ -162,7 +162,7 @@ func (g *Gossip) run() error {
 	if g.list, err = memberlist.Create(g.config()); err != nil {
 		// Create does not say whether it got as far as stopping the transport; stopping twice is harmless.
 		g.cancel()
-		return errors.Join(jobs.Errorf(jobs.Internal, "start gossip: %w", err), ignoreClosed(g.opts.Packets.Close()))
+		return errors.Join(jobs.Errorf(jobs.Internal, "start gossip: %w", err), jobs.Ignore(g.opts.Packets.Close(), net.ErrClosed))
 	}
 	g.start(g.callBack)
 	g.start(g.announce)
@@ -302,11 +302,4 @@ func (g *Gossip) Stats() Stats {
 	return Stats{
 		Refused: g.stats.refused.Load(), Malformed: g.stats.malformed.Load(), Dropped: g.stats.dropped.Load(),
 	}
-}
-
-func ignoreClosed(err error) error {
-	if errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
 }

@@ -168,7 +168,7 @@ func (t *transport) Shutdown() error {
 	for _, s := range open {
 		_ = s.Close() // what a peer has not read by now is lost either way
 	}
-	err := ignoreClosed(t.g.opts.Packets.Close())
+	err := jobs.Ignore(t.g.opts.Packets.Close(), net.ErrClosed)
 	t.work.Wait()
 	return err
 }

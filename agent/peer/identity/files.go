@@ -71,9 +71,7 @@ func (id *Identity) Save(dir *os.Root) error {
 func Remove(dir *os.Root) error {
 	var err error
 	for _, name := range []string{chainFile, keyFile, rootFile} {
-		if e := dir.Remove(name); !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, durable.IgnoreMissing(dir.Remove(name)))
 	}
 	return err
 }

@@ -94,9 +94,7 @@ func LostRecords(dir *os.Root) bool {
 func Forget(dir *os.Root) error {
 	err := identity.Remove(dir)
 	for _, name := range []string{gridFile, peersFile, revokedFile} {
-		if e := dir.Remove(name); !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, durable.IgnoreMissing(dir.Remove(name)))
 	}
 	return err
 }

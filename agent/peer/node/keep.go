@@ -313,10 +313,3 @@ func (n *Node) introduce(ctx context.Context, to grpc.ClientConnInterface, job j
 	}
 	return err
 }
-
-func ignoreClosed(err error) error {
-	if errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}

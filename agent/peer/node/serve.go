@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"net"
 	"os"
 	"runtime/pprof"
 	"sync"
@@ -12,7 +12,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/failpoint"
+	"idlegrid/jobs"
 )
 
 // Serve runs the node until ctx ends, then says goodbye to the pool. It writes addresses.json when it takes
@@ -105,10 +107,7 @@ func (n *Node) announce() error {
 }
 
 func (n *Node) withdraw() error {
-	if err := n.dir.Remove(addressesFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.IgnoreMissing(n.dir.Remove(addressesFile))
 }
 
 // stopServer lets running calls end, within a bound.
@@ -153,7 +152,7 @@ func (n *Node) release() error {
 		err = errors.Join(err, n.o.Network.Listener.Close())
 	}
 	if n.gossip.Load() == nil && n.o.Network.Packets != nil {
-		err = errors.Join(err, ignoreClosed(n.o.Network.Packets.Close()))
+		err = errors.Join(err, jobs.Ignore(n.o.Network.Packets.Close(), net.ErrClosed))
 	}
 	if n.Client != nil {
 		n.Client.Close()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 
 	"idlegrid/jobs"
 )
@@ -93,7 +94,7 @@ func (n *Node) restartGossip() error {
 		return fmt.Errorf("open the gossip port again: %w", err)
 	}
 	if err := n.startGossip(boot, packets); err != nil {
-		return errors.Join(err, ignoreClosed(packets.Close()))
+		return errors.Join(err, jobs.Ignore(packets.Close(), net.ErrClosed))
 	}
 	return nil
 }

@@ -35,10 +35,7 @@ func Close(l net.Listener) error {
 	if l == nil {
 		return nil
 	}
-	if err := l.Close(); !errors.Is(err, net.ErrClosed) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(l.Close(), net.ErrClosed)
 }
 
 // NewRegistry returns a registry that has which build this is, and with process what is known of every process and of
@@ -69,9 +66,7 @@ func Serve(ctx context.Context, l net.Listener, g prometheus.Gatherer, log *slog
 	case err = <-done:
 	case <-ctx.Done():
 		err = server.Close()
-		if e := <-done; !errors.Is(e, http.ErrServerClosed) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, jobs.Ignore(<-done, http.ErrServerClosed))
 	}
 	if err != nil {
 		return fmt.Errorf("serve metrics: %w", err)

@@ -80,14 +80,7 @@ func listSegments(state fs.FS, stream streamName) ([]segment, error) {
 		list = append(list, s)
 	}
 	slices.SortFunc(list, func(a, b segment) int { return cmp.Compare(a.number, b.number) })
-	return list, ignoreMissing(err)
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return list, durable.IgnoreMissing(err)
 }
 
 // stream appends lines to its newest file. It keeps no file open, so an administrator may move or delete files at any time.
@@ -158,7 +151,7 @@ func (s *stream) deleteOldest(segments []segment, more int64) error {
 		if used <= s.limit {
 			break
 		}
-		if err := ignoreMissing(s.state.Remove(seg.path())); err != nil {
+		if err := durable.IgnoreMissing(s.state.Remove(seg.path())); err != nil {
 			return err
 		}
 		used -= seg.size

@@ -115,10 +115,7 @@ func (s Source) addOtherFiles(ctx context.Context, w *writer) error {
 		default:
 			err = s.addFile(ctx, w, name, name)
 		}
-		if errors.Is(err, fs.ErrNotExist) { // The coordinator has deleted it since the folder was listed.
-			return nil
-		}
-		return err
+		return durable.IgnoreMissing(err) // The coordinator has deleted it since the folder was listed.
 	})
 }
 

@@ -119,9 +119,7 @@ func (p *Page) Run(ctx context.Context) error {
 	if err != nil {
 		err = server.Close() // who still reads is cut off
 	}
-	if e := <-done; !errors.Is(e, http.ErrServerClosed) {
-		err = errors.Join(err, e)
-	}
+	err = errors.Join(err, jobs.Ignore(<-done, http.ErrServerClosed))
 	return err
 }
 
@@ -134,8 +132,5 @@ func (p *Page) Followed() bool { return p.logins.followed() }
 // Close stops listening where Run was never called. Twice is harmless.
 func (p *Page) Close() error {
 	p.end()
-	if err := p.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(p.listener.Close(), net.ErrClosed)
 }

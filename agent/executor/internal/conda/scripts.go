@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"idlegrid/jobs"
 )
 
 // maxOutput is how much of a failed command's output appears in the error.
@@ -85,10 +87,8 @@ func (in *installer) runDirectly(ctx context.Context, args, env []string) ([]byt
 		cmd.Dir = in.path(metadataFolder) // for withoutDrive
 	}
 	err := cmd.Run()
-	if errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // The command succeeded, but left a background process that holds its output open.
-	}
-	return output, err
+	// With this error, the command has succeeded, but left a background process that holds its output open.
+	return output, jobs.Ignore(err, exec.ErrWaitDelay)
 }
 
 func tail(output []byte) []byte { return output[max(0, len(output)-maxOutput):] }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 
 	"github.com/gofrs/flock"
@@ -58,7 +59,7 @@ func (c *Cache) entries() ([]entry, error) {
 		}
 	}
 	slices.SortFunc(entries, func(a, b entry) int { return a.lastUsed.Compare(b.lastUsed) })
-	return entries, ignoreMissing(err)
+	return entries, durable.IgnoreMissing(err)
 }
 
 func readEntry(dir string) entry {
@@ -85,7 +86,7 @@ func (e entry) provides(key jobs.Digest) (bool, error) {
 	}
 	lock := flock.New(e.path(buildLockFile), flock.SetFlag(os.O_RDWR))
 	free, err := lock.TryRLock()
-	if ignoreMissing(err) != nil {
+	if durable.IgnoreMissing(err) != nil {
 		return false, err
 	} else if err == nil && !free {
 		return true, nil
@@ -97,7 +98,7 @@ func (e entry) provides(key jobs.Digest) (bool, error) {
 func (c *Cache) lease(e entry) (*Lease, error) {
 	lock := e.useLock()
 	locked, err := lock.TryRLock()
-	if ignoreMissing(err) != nil {
+	if durable.IgnoreMissing(err) != nil {
 		return nil, err
 	}
 	if !locked || !readEntry(e.dir).usable {
@@ -113,7 +114,7 @@ func (e entry) markUsed() {
 
 // retire prevents new leases.
 func (e entry) retire() error {
-	return ignoreMissing(os.Rename(e.path(receiptFile), e.path(retiredFile)))
+	return durable.IgnoreMissing(os.Rename(e.path(receiptFile), e.path(retiredFile)))
 }
 
 // removeIfIdle removes the entry unless it is leased. The caller holds the write lock.
@@ -127,11 +128,4 @@ func (e entry) removeIfIdle() (removed bool, err error) {
 		return false, err
 	}
 	return true, sandbox.RemoveTree(e.dir)
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

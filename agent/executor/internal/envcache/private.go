@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -23,7 +24,7 @@ func (e entry) users() ([]jobs.JobID, error) {
 			users = append(users, id)
 		}
 	}
-	return users, ignoreMissing(err)
+	return users, durable.IgnoreMissing(err)
 }
 
 func (e entry) addUser(job jobs.JobID) error {
@@ -51,7 +52,7 @@ func (c *Cache) MarkPrivate(isPrivate func(dir string) (bool, error)) error {
 		if private {
 			err = e.addUser(jobs.JobID{})
 		}
-		errs = errors.Join(errs, ignoreMissing(err))
+		errs = errors.Join(errs, durable.IgnoreMissing(err))
 	}
 	return errs
 }

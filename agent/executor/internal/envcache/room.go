@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -61,7 +62,7 @@ func (e entry) isIdle() (bool, error) {
 	lock := e.useLock()
 	locked, err := lock.TryLock()
 	if err != nil {
-		return true, ignoreMissing(err)
+		return true, durable.IgnoreMissing(err)
 	}
 	return locked, lock.Close()
 }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -61,7 +62,7 @@ func scan(ctx context.Context, dir string, depth scanDepth) (treeSummary, error)
 	if err == nil {
 		err = walk(dir, root, visit)
 	} else {
-		err = ignoreMissing(err)
+		err = durable.IgnoreMissing(err)
 	}
 	return treeSummary{bytes, jobs.Digest(metadata.Sum(nil)), jobs.Digest(content.Sum(nil))}, err
 }
@@ -74,11 +75,11 @@ func walk(path string, info fs.FileInfo, visit func(string, fs.FileInfo) error) 
 	}
 	folder, err := os.Open(path)
 	if err != nil {
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	}
 	children, err := folder.Readdir(-1)
 	if err := errors.Join(err, folder.Close()); err != nil {
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	}
 	if err := visit(path, info); err != nil {
 		return err

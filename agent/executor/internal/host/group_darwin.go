@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 
+	"idlegrid/jobs"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -41,10 +43,7 @@ func (s *Seat) Freeze() error { return s.signal(unix.SIGSTOP) }
 func (s *Seat) Thaw() error { return s.signal(unix.SIGCONT) }
 
 func (s *Seat) signal(signal os.Signal) error {
-	if err := s.process.Signal(signal); !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(s.process.Signal(signal), os.ErrProcessDone)
 }
 
 // Frozen reports whether a child stands still that Freeze was called for, or has ended.

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"idlegrid/agent/internal/cgroup"
+	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs"
 )
 
 // Group is where the children of one pool stand: in a cgroup v2 with one below it for each child, which freezes all
@@ -101,10 +103,7 @@ func (g *Group) open(folder string) error {
 }
 
 func makeCgroup(folder string) error {
-	if err := os.Mkdir(folder, 0o750); !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(os.Mkdir(folder, 0o750), os.ErrExist)
 }
 
 // enable gives those controllers to the cgroups below that there are.
@@ -195,10 +194,7 @@ func (s *Seat) set(freeze string, signal os.Signal) error {
 	if s.folder != "" {
 		return write(s.folder, "cgroup.freeze", freeze)
 	}
-	if err := s.process.Signal(signal); !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(s.process.Signal(signal), os.ErrProcessDone)
 }
 
 // Frozen reports whether a child stands still that Freeze was called for, to the last thread, or has ended.
@@ -226,10 +222,7 @@ func (s *Seat) Limit(bytes uint64) error {
 		return nil
 	}
 	err := write(s.folder, "memory.high", strconv.FormatUint(bytes, 10))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil // the controller is not ours
-	}
-	return err
+	return durable.IgnoreMissing(err) // the controller is not ours
 }
 
 // Leave gives the place up: the child has ended, and what it may have started ends now.

@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -71,10 +74,7 @@ type cgroupTree struct {
 
 // configure writes a setting, unless its controller is not delegated.
 func (t *cgroupTree) configure(name, value string) error {
-	if err := write(t.folder, name, value); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.IgnoreMissing(write(t.folder, name, value))
 }
 
 // counter returns a number from one of the cgroup's files, or 0 if the cgroup or the controller does not exist.
@@ -191,10 +191,7 @@ func (t *signalTree) Leave() error {
 }
 
 func signal(pid int, s unix.Signal) error {
-	if err := unix.Kill(pid, s); !errors.Is(err, unix.ESRCH) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(unix.Kill(pid, s), unix.ESRCH)
 }
 
 func treeMemory(root int) (sum uint64) {

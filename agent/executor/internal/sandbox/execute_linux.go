@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -251,8 +252,5 @@ func signalAll(kill func(pid int, signal unix.Signal) error, signal unix.Signal)
 	if os.Getpid() != 1 {
 		return errNotProcessOne
 	}
-	if err := kill(-1, signal); !errors.Is(err, unix.ESRCH) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(kill(-1, signal), unix.ESRCH)
 }

@@ -257,10 +257,7 @@ func removeMembers(set *integrity.Set) (err error) {
 }
 
 func removeIfPresent(path string) error {
-	if err := durable.RetryWhileOpen(func() error { return os.Remove(path) }); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return durable.IgnoreMissing(durable.RetryWhileOpen(func() error { return os.Remove(path) }))
 }
 
 // RemoveAbandoned deletes the parent folder of a killed process's stages.

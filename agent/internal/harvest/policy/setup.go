@@ -47,10 +47,7 @@ func (f Features) Keys() []string {
 // Save writes SetupFile, or removes it if all features are off.
 func (f Features) Save(state *os.Root) error {
 	if f == (Features{}) {
-		if err := state.Remove(SetupFile); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return durable.IgnoreMissing(state.Remove(SetupFile))
 	}
 	text := "# Written by gridagent join or install, which may replace it. Put your own settings into " + LocalFile + ".\n"
 	for _, name := range f.Keys() {

@@ -149,5 +149,5 @@ func (c *Claim) Discard() (err error) {
 }
 
 func removeFile(path string) error {
-	return ignoreMissing(durable.RetryWhileOpen(func() error { return os.Remove(path) }))
+	return durable.IgnoreMissing(durable.RetryWhileOpen(func() error { return os.Remove(path) }))
 }

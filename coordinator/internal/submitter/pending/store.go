@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -54,11 +54,11 @@ type Listing struct {
 func (s Store) List() (l Listing, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return l, ignoreMissing(err)
+		return l, durable.IgnoreMissing(err)
 	}
 	for _, e := range entries {
 		if job, parseErr := jobs.ParseJobID(strings.TrimSuffix(e.Name(), recordSuffix)); parseErr == nil {
-			err = errors.Join(err, ignoreMissing(s.addTo(&l, job))) // Its command may have just ended.
+			err = errors.Join(err, durable.IgnoreMissing(s.addTo(&l, job))) // Its command may have just ended.
 		}
 	}
 	for _, list := range [][]Record{l.Interrupted, l.Running, l.Lost} {
@@ -124,7 +124,7 @@ func (s Store) MarkEnded(job jobs.JobID) error {
 	if errors.Is(err, ErrRunning) {
 		return nil
 	} else if err != nil {
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	}
 	if !c.Ended {
 		c.Ended, c.Expires = true, time.Now().Add(keptAfterEnd)
@@ -135,10 +135,3 @@ func (s Store) MarkEnded(job jobs.JobID) error {
 
 // Remove deletes all records, for a login that is being removed.
 func (s Store) Remove() error { return os.RemoveAll(s.dir) }
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}

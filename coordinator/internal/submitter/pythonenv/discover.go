@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/client/python"
+	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
 
@@ -100,10 +101,7 @@ func (e *Environment) discover(ctx context.Context, sources Sources, check judge
 
 // awaitExit accepts a Python that succeeded, even if one of its children still has the pipe.
 func awaitExit(cmd *exec.Cmd) error {
-	if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
-		return err
-	}
-	return nil
+	return jobs.Ignore(cmd.Wait(), exec.ErrWaitDelay)
 }
 
 func writeProgram(dir string) error {

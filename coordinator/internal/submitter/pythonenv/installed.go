@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/agent/peer/durable"
 )
 
 // Distribution is an installed Python package.
@@ -45,10 +47,7 @@ func (e *Environment) Installed() (all []Distribution, _ error) {
 // readOptional returns nothing for a missing file.
 func readOptional(root fs.FS, name string) ([]byte, error) {
 	data, err := fs.ReadFile(root, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return data, err
+	return data, durable.IgnoreMissing(err)
 }
 
 var venvVersion = regexp.MustCompile(`(?m)^version(?:_info)? *= *(\d+\.\d+)`)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -23,7 +24,7 @@ func (s Store) distrustedDir() string { return filepath.Join(s.Dir, "distrusted"
 
 func (s Store) loadDistrusted() (pcSet, error) {
 	entries, err := os.ReadDir(s.distrustedDir())
-	if err = ignoreMissing(err); err != nil {
+	if err = durable.IgnoreMissing(err); err != nil {
 		return nil, fmt.Errorf("list the PCs whose results must not be reused: %w", err)
 	}
 	set := make(pcSet, len(entries))

@@ -215,11 +215,11 @@ func (s Store) prune(limit int64, since time.Time) error {
 			return fs.SkipDir // A mark must outlast every result of its PC.
 		}
 		if err != nil || e.IsDir() {
-			return ignoreMissing(err) // Another gridctl may be pruning too.
+			return durable.IgnoreMissing(err) // Another gridctl may be pruning too.
 		}
 		info, err := e.Info()
 		if err != nil {
-			return ignoreMissing(err)
+			return durable.IgnoreMissing(err)
 		}
 		if info.ModTime().Before(since) {
 			size := max(info.Size(), blockSize)
@@ -234,15 +234,8 @@ func (s Store) prune(limit int64, since time.Time) error {
 	for _, f := range files {
 		isJob := filepath.Dir(f.path) == s.jobsDir() // It is small, and its job's results cannot be fetched without it.
 		if since.Sub(f.used) > MaxIdle || total > limit && !isJob {
-			err, total = errors.Join(err, ignoreMissing(os.Remove(f.path))), total-f.size
+			err, total = errors.Join(err, durable.IgnoreMissing(os.Remove(f.path))), total-f.size
 		}
-	}
-	return err
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
 	}
 	return err
 }

@@ -117,7 +117,7 @@ func (j *Job) Supersede(id jobs.JobID, earlier *manifest.Manifest) error {
 			return err
 		}
 		if before == now {
-			return ignoreMissing(os.Remove(j.store.outdatedMark(id)))
+			return durable.IgnoreMissing(os.Remove(j.store.outdatedMark(id)))
 		}
 	}
 	return replaceFile(j.store.outdatedMark(id), func(io.Writer) error { return nil })

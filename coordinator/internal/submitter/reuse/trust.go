@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs/manifest"
 )
 
@@ -25,7 +26,7 @@ func (s Store) verifiedMark(selected time.Time) string {
 func (j *Job) SetVerified(verified bool) error {
 	mark := j.store.verifiedMark(j.selected)
 	if !verified {
-		return ignoreMissing(os.Remove(mark))
+		return durable.IgnoreMissing(os.Remove(mark))
 	}
 	return replaceFile(mark, func(io.Writer) error { return nil })
 }

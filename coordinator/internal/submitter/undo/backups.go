@@ -44,7 +44,7 @@ func (b *Backups) Save(name string) error {
 		if err == nil && !e.IsDir() {
 			_, err = b.save(file, true)
 		}
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	})
 }
 

@@ -11,7 +11,6 @@ package undo
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -75,11 +74,4 @@ func Prune() (err error) {
 		}
 	}
 	return errors.Join(err, os.WriteFile(check, nil, 0o600), os.Chtimes(check, now, now))
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

@@ -101,7 +101,7 @@ func (o *Output) record() error {
 func Supersede(folder string) (err error) {
 	for _, d := range Deliveries() {
 		if d.Folder == folder && !d.Superseded {
-			err = errors.Join(err, ignoreMissing(durable.RetryWhileOpen(func() error { return os.Rename(d.dir, d.dir+supersededSuffix) })))
+			err = errors.Join(err, durable.IgnoreMissing(durable.RetryWhileOpen(func() error { return os.Rename(d.dir, d.dir+supersededSuffix) })))
 		}
 	}
 	return err

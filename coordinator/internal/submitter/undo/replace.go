@@ -26,7 +26,7 @@ func (b *Backups) Replace(temp, name string) error {
 		if backup, err = b.save(name, true); err != nil {
 			return err
 		}
-	} else if ignoreMissing(err) != nil {
+	} else if durable.IgnoreMissing(err) != nil {
 		return err
 	}
 	if err = durable.RetryWhileOpen(func() error { return os.Rename(temp, name) }); err != nil && backup != "" {
@@ -51,7 +51,7 @@ func (b *Backups) WriteFile(name string, data []byte) error {
 			err = os.WriteFile(name, data, 0o600)
 		}
 	}
-	return errors.Join(err, ignoreMissing(os.Remove(temp)))
+	return errors.Join(err, durable.IgnoreMissing(os.Remove(temp)))
 }
 
 // TempPermissions returns the permissions with which to create a file for Replace. It stays private if it will get those of another.
@@ -67,7 +67,7 @@ func TempPermissions(name string, ifNew fs.FileMode) fs.FileMode {
 func inherit(temp, name string) (isSame bool, err error) {
 	old, err := os.Stat(name)
 	if err != nil || !old.Mode().IsRegular() {
-		return false, ignoreMissing(err)
+		return false, durable.IgnoreMissing(err)
 	}
 	now, err := os.Stat(temp)
 	if err != nil {
