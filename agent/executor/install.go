@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/executor/internal/envcache"
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -255,7 +256,7 @@ func installMain(args []string) (exitCode int) {
 	}
 	fmt.Fprintln(os.Stderr, host.WithErrorCode(err))
 	switch {
-	case conda.IsOutOfSpace(err) || sandbox.IsDiskFull(err):
+	case conda.IsOutOfSpace(err) || durable.IsDiskFull(err):
 		return exitNoSpace
 	case errors.Is(err, ErrNoScripts):
 		return exitNoScripts

@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/executor/internal/envcache"
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -226,7 +227,7 @@ func stagingError(err error) error {
 	switch {
 	case errors.Is(err, sandbox.ErrPath) || errors.Is(err, syscall.ENAMETOOLONG):
 		return inputError(jobs.Outside(err))
-	case sandbox.IsDiskFull(err):
+	case durable.IsDiskFull(err):
 		return errDiskFull
 	}
 	return fmt.Errorf("%w: %w", ErrSource, err)

@@ -3,7 +3,6 @@ package program
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/smallfile"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -48,12 +48,7 @@ func loadConfig(flags *pflag.FlagSet, state string) error {
 }
 
 func readConfig(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxConfigSize+1))
+	text, err := smallfile.Head(path, maxConfigSize+1)
 	if len(text) > maxConfigSize {
 		return nil, errors.New("larger than 64 KiB")
 	}

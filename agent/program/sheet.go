@@ -74,27 +74,35 @@ func (s *Sheet) Table(header []string, rows [][]string) {
 }
 
 func (s *Sheet) write(to io.Writer) error {
-	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	for i, b := range s.blocks {
 		if i > 0 {
-			if _, err := fmt.Fprintln(w); err != nil {
+			if _, err := fmt.Fprintln(to); err != nil {
 				return err
 			}
 		}
-		for _, row := range b.rows {
-			cells := make([]string, len(row))
-			for i, cell := range row {
-				cells[i] = Clean(cell)
-			}
-			if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
-				return err
-			}
-		}
-		if err := w.Flush(); err != nil { // the next block has columns of its own
+		if err := WriteTable(to, b.rows, 0, Clean); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// WriteTable cleans the cells of some rows, and aligns their columns. If narrow is not 0, it writes only so many columns.
+func WriteTable(to io.Writer, rows [][]string, narrow int, clean func(string) string) error {
+	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		if narrow > 0 && narrow < len(row) {
+			row = row[:narrow]
+		}
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = clean(cell)
+		}
+		if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
 }
 
 // Show writes a value as JSON or YAML, or the sheet that says the same to people.
@@ -111,9 +119,12 @@ func Show(to io.Writer, format string, value any, sheet *Sheet) error {
 }
 
 // Clean makes a text that may come from a peer or a job harmless for a terminal, on one line.
-func Clean(s string) string {
+func Clean(s string) string { return CleanExcept(s, "") }
+
+// CleanExcept is Clean, but keeps some control characters.
+func CleanExcept(s, kept string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
+		if unicode.IsControl(r) && !strings.ContainsRune(kept, r) {
 			return '?'
 		}
 		return r

@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs/environment/internal/pypi"
 	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/smallfile"
 	"idlegrid/jobs/textfile"
 )
 
@@ -185,12 +186,7 @@ func readLockText(path string) ([]byte, error) {
 	} else if !info.Mode().IsRegular() { // Opening a pipe would block.
 		return nil, errors.New("it is not a regular file")
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // It is only read.
-	text, err := io.ReadAll(io.LimitReader(f, maxLockSize+1))
+	text, err := smallfile.Head(path, maxLockSize+1)
 	if len(text) > maxLockSize {
 		return nil, fmt.Errorf("it has more than %d MiB", maxLockSize>>20)
 	}

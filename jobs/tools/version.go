@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"idlegrid/jobs/smallfile"
 )
 
 const (
@@ -84,12 +85,7 @@ func (t Tool) safeToRun(program, file string) (bool, error) {
 	if ambiguous {
 		limit = maxBinaryBytes
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, limit))
+	content, err := smallfile.Head(file, limit)
 	if err != nil {
 		return false, err
 	}

@@ -2,9 +2,7 @@ package harvest
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"runtime"
@@ -12,7 +10,6 @@ import (
 
 	"idlegrid/agent/internal/harvest/signals"
 	"idlegrid/agent/peer/durable"
-	"idlegrid/jobs"
 )
 
 const (
@@ -22,8 +19,6 @@ const (
 	saveEvery = time.Hour
 	// keepDays is how many days have a figure of their own: this month's and the last one's.
 	keepDays = 62
-	// maxKept bounds the files, in bytes.
-	maxKept = 1 << 20
 )
 
 // Files are what is kept in the state folder, for who removes it.
@@ -123,28 +118,6 @@ func (f *Figures) dated(at time.Time, last *Figures) Figures {
 		out.Before = &before
 	}
 	return out
-}
-
-// load reads a small JSON file; nothing there leaves to as it is.
-func load(dir *os.Root, name string, to any) error {
-	info, err := dir.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if info.Size() > maxKept {
-		return jobs.Errorf(jobs.Corrupt, "%s in %s has %d bytes, expected at most %d", name, dir.Name(), info.Size(), maxKept)
-	}
-	text, err := dir.ReadFile(name)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(text, to); err != nil {
-		return jobs.Errorf(jobs.Corrupt, "%s in %s: %w", name, dir.Name(), err)
-	}
-	return nil
 }
 
 func save(dir *os.Root, name string, value any) error {

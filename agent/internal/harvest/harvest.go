@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/harvest/signals"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
 )
@@ -147,11 +148,11 @@ func New(o Options) (*Harvest, error) {
 		_, known := others.Waited()
 		h.unseen = !known
 	}
-	if err := load(o.State, pauseFile, &h.command); err != nil {
+	if err := durable.IgnoreMissing(durable.ReadJSON(o.State, pauseFile, &h.command)); err != nil {
 		o.Log.Warn("paused, because the last pause cannot be read", "err", err, "hint", "run gridagent resume")
 		h.command = Command{Paused: true}
 	}
-	if err := load(o.State, figuresFile, &h.figures); jobs.KindOf(err) == jobs.Corrupt {
+	if err := durable.IgnoreMissing(durable.ReadJSON(o.State, figuresFile, &h.figures)); jobs.KindOf(err) == jobs.Corrupt {
 		o.Log.Warn("the statistics file is damaged; resetting it", "err", err)
 		h.figures = Figures{}
 	} else if err != nil {

@@ -22,6 +22,7 @@ import (
 
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/harvest/signals"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -348,7 +349,7 @@ func keptOf(t *testing.T, dir string) time.Duration {
 	}
 	defer root.Close()
 	var f Figures
-	if err := load(root, figuresFile, &f); err != nil {
+	if err := durable.IgnoreMissing(durable.ReadJSON(root, figuresFile, &f)); err != nil {
 		t.Fatal(err)
 	}
 	_, month := f.Harvest(time.Now())

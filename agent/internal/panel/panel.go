@@ -26,6 +26,7 @@ import (
 	"idlegrid/agent/internal/harvest"
 	"idlegrid/agent/internal/owner"
 	"idlegrid/agent/peer/durable"
+	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -42,8 +43,6 @@ const (
 	maxForm = 4 << 10
 	// jobsShown is how many past jobs the page lists.
 	jobsShown = 20
-	// endTimeout bounds how long pages under way may take at the end.
-	endTimeout = time.Second
 )
 
 // Owner is what the page asks and tells; see owner.Owner.
@@ -99,25 +98,7 @@ func New(o Options) (*Panel, error) {
 
 // Run serves until ctx ends.
 func (p *Panel) Run(ctx context.Context) error {
-	server := &http.Server{
-		Handler: p.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
-		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(p.o.Log.Handler(), slog.LevelDebug),
-	}
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(netutil.LimitListener(p.listener, maxConnections)) }()
-	select {
-	case err := <-done:
-		return fmt.Errorf("serve the owner's page: %w", err)
-	case <-ctx.Done():
-	}
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-	defer cancel()
-	err := server.Shutdown(ending)
-	if err != nil {
-		err = server.Close() // who still reads is cut off
-	}
-	err = errors.Join(err, jobs.Ignore(<-done, http.ErrServerClosed))
-	return err
+	return program.ServePage(ctx, "the owner's page", p.handler(), netutil.LimitListener(p.listener, maxConnections), nil, p.o.Log)
 }
 
 // Close stops listening where Run was never called. Twice is harmless.

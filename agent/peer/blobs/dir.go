@@ -127,7 +127,7 @@ func (s *Dir) reserveMakingRoom(c Claim, size int64) error {
 }
 
 func (s *Dir) explainFullDisk(err error) error {
-	if !isDiskFull(err) {
+	if !durable.IsDiskFull(err) {
 		return err
 	}
 	// The folder is in a PathError, so that jobs.Outside keeps it from the peer that sent the blob.

@@ -3,6 +3,7 @@ package blobs
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,12 +100,5 @@ func refTime(e fs.DirEntry, now time.Time) time.Time {
 	if err != nil {
 		return now
 	}
-	return earlier(info.ModTime(), now)
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
+	return slices.MinFunc([]time.Time{now, info.ModTime()}, time.Time.Compare)
 }

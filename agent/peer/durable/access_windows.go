@@ -51,3 +51,8 @@ func PrivateFolder(path string) error {
 	}
 	return nil
 }
+
+// IsDiskFull reports whether an error means that the disk is full.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
+}

@@ -7,6 +7,7 @@ package durable
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"strings"
 
 	"idlegrid/agent/peer/failpoint"
+	"idlegrid/jobs"
 )
 
 const tempPrefix = ".tmp-"
@@ -37,6 +39,28 @@ func SharedFolder(path string) error {
 		err = os.Chmod(path, 0o755) //nolint:gosec // likewise
 	}
 	return err
+}
+
+// MaxJSON bounds the files of ReadJSON, in bytes.
+const MaxJSON = 1 << 20
+
+// ReadJSON decodes a small state file. A larger or malformed one gives an error of the kind Corrupt.
+func ReadJSON(dir *os.Root, name string, into any) error {
+	info, err := dir.Stat(name)
+	if err != nil {
+		return err
+	}
+	if info.Size() > MaxJSON {
+		return jobs.Errorf(jobs.Corrupt, "%s in %s has %d bytes, expected at most %d", name, dir.Name(), info.Size(), MaxJSON)
+	}
+	data, err := dir.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, into); err != nil {
+		return jobs.Errorf(jobs.Corrupt, "read %s in %s: %w", name, dir.Name(), err)
+	}
+	return nil
 }
 
 // WriteFile puts data under name in dir, replacing what is there. The permissions count for a new file and

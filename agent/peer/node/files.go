@@ -22,8 +22,6 @@ const (
 
 	// MaxPeers is how many addresses a peer keeps to find the grid again.
 	MaxPeers = 64
-	// maxFile bounds the small files, in bytes.
-	maxFile = 1 << 20
 )
 
 // Grid is what a peer was told when it enrolled, beside its certificate.
@@ -62,7 +60,7 @@ func SaveGrid(dir *os.Root, g Grid) error { return saveJSON(dir, gridFile, g, 0o
 // LoadGrid reads grid.json.
 func LoadGrid(dir *os.Root) (Grid, error) {
 	var g Grid
-	err := loadJSON(dir, gridFile, &g)
+	err := durable.ReadJSON(dir, gridFile, &g)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g, notJoined(err)
 	}
@@ -77,7 +75,7 @@ func SavePeers(dir *os.Root, addresses []string) error {
 // LoadPeers returns the kept addresses; none when there is no file yet.
 func LoadPeers(dir *os.Root) ([]string, error) {
 	var addresses []string
-	if err := loadJSON(dir, peersFile, &addresses); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.ReadJSON(dir, peersFile, &addresses); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, withHint(err, "remove it: it is recreated, and the coordinator's address is kept elsewhere")
 	}
 	return slices.Clip(addresses[:min(len(addresses), MaxPeers)]), nil
@@ -102,7 +100,7 @@ func Forget(dir *os.Root) error {
 // LoadAddresses returns where the peer with this state folder listens now.
 func LoadAddresses(dir *os.Root) (Addresses, error) {
 	var a Addresses
-	err := loadJSON(dir, addressesFile, &a)
+	err := durable.ReadJSON(dir, addressesFile, &a)
 	if errors.Is(err, fs.ErrNotExist) {
 		return a, jobs.Errorf(jobs.Unavailable, "%s has no %s: nothing runs there", dir.Name(), addressesFile)
 	}
@@ -119,24 +117,6 @@ func saveJSON(dir *os.Root, name string, v any, perm fs.FileMode) error {
 		return err
 	}
 	return durable.WriteFile(dir, name, append(data, '\n'), perm)
-}
-
-func loadJSON(dir *os.Root, name string, v any) error {
-	info, err := dir.Stat(name)
-	if err != nil {
-		return err
-	}
-	if info.Size() > maxFile {
-		return jobs.Errorf(jobs.Corrupt, "%s in %s has %d bytes, expected at most %d", name, dir.Name(), info.Size(), maxFile)
-	}
-	data, err := dir.ReadFile(name)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(data, v); err != nil {
-		return jobs.Errorf(jobs.Corrupt, "read %s in %s: %w", name, dir.Name(), err)
-	}
-	return nil
 }
 
 // ClassOf returns the class in the certificate of a state folder, before a node is opened on it. If the caller may not

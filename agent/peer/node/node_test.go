@@ -24,6 +24,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
@@ -726,7 +727,7 @@ func TestSmallFiles(t *testing.T) {
 	if peers, err := LoadPeers(dir); err != nil || !slices.Equal(peers, many[:MaxPeers]) {
 		t.Errorf("kept %d addresses, %v", len(peers), err)
 	}
-	for name, text := range map[string]string{"broken": "[", "too large": "[" + string(make([]byte, maxFile)) + "]"} {
+	for name, text := range map[string]string{"broken": "[", "too large": "[" + string(make([]byte, durable.MaxJSON)) + "]"} {
 		if err := dir.WriteFile(peersFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

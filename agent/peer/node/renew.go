@@ -159,7 +159,7 @@ func (n *Node) learnCoordinator(others []peer.Member) {
 
 // renewExpired renews a certificate that ended while this peer was off: without it nobody lets it in.
 func (n *Node) renewExpired(ctx context.Context) error {
-	ends := earlier(n.Identity().Caller().NotAfter, n.voucher().NotAfter)
+	ends := slices.MinFunc([]time.Time{n.Identity().Caller().NotAfter, n.voucher().NotAfter}, time.Time.Compare)
 	if n.o.Wall().Before(ends) {
 		return nil
 	}
@@ -173,13 +173,6 @@ func (n *Node) renewExpired(ctx context.Context) error {
 			"if today is not %s, correct this machine's clock; otherwise start again when the coordinator runs", n.o.Wall().Format(time.DateOnly))
 	}
 	return nil
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }
 
 // coordinators lists where the coordinator may be: where gossip sees it, where this peer was told to join, and where it was

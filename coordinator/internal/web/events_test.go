@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"idlegrid/agent/program"
 )
 
 // serve runs a page for the time of a test.
@@ -160,7 +162,7 @@ func TestEndsWithItsStreams(t *testing.T) {
 	}
 	began := time.Now()
 	cancel()
-	if err := <-done; err != nil || time.Since(began) > 4*endTimeout {
+	if err := <-done; err != nil || time.Since(began) > 4*program.PageEndTimeout {
 		t.Errorf("after %v: %v", time.Since(began), err)
 	}
 	if _, err := net.Dial("tcp", p.listener.Addr().String()); err == nil {

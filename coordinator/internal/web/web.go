@@ -19,25 +19,21 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
-	"time"
 
 	"golang.org/x/net/netutil"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
 
 const (
-	// maxConnections bounds the browsers' connections, and maxHeader what a request says of itself, in bytes.
+	// maxConnections bounds the browsers' connections.
 	maxConnections = 512
-	maxHeader      = 16 << 10
 	// maxForm bounds what a button sends, in bytes.
 	maxForm = 4 << 10
-	// endTimeout bounds how long pages under way may take at the end.
-	endTimeout = time.Second
 )
 
 // Options say what a Page needs.
@@ -93,34 +89,12 @@ func New(o Options) (*Page, error) {
 
 // Run serves until ctx ends.
 func (p *Page) Run(ctx context.Context) error {
-	server := &http.Server{
-		Handler: p.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
-		IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
+	var secure *tls.Config
+	if p.cert.get != nil {
+		secure = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: p.cert.get}
 	}
-	listener := netutil.LimitListener(limitHosts(p.listener), maxConnections)
-	done := make(chan error, 1)
-	go func() {
-		if p.cert.get == nil {
-			done <- server.Serve(listener)
-			return
-		}
-		server.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: p.cert.get}
-		done <- server.ServeTLS(listener, "", "")
-	}()
-	select {
-	case err := <-done:
-		return fmt.Errorf("serve the page: %w", err)
-	case <-ctx.Done():
-	}
-	p.end()
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-	defer cancel()
-	err := server.Shutdown(ending)
-	if err != nil {
-		err = server.Close() // who still reads is cut off
-	}
-	err = errors.Join(err, jobs.Ignore(<-done, http.ErrServerClosed))
-	return err
+	context.AfterFunc(ctx, p.end)
+	return program.ServePage(ctx, "the page", p.handler(), netutil.LimitListener(limitHosts(p.listener), maxConnections), secure, p.log)
 }
 
 // URL returns where the page is; it lets nobody in.

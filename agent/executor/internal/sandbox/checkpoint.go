@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -79,7 +80,7 @@ func (u *unit) saveCheckpoint() error {
 	u.unsent = true
 	content, err := writeArchive(f, u.paths.checkpoint, u.identity(), u.load.GetLimits())
 	switch err = errors.Join(err, f.Close()); {
-	case IsDiskFull(err):
+	case durable.IsDiskFull(err):
 		return err
 	case err != nil:
 		u.fail(exitFailure(fmt.Errorf("cannot save $GRID_CHECKPOINT: %w", err)))

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/jobs/smallfile"
 )
 
 // findCommand returns the path of a command in a fresh working directory, or "" if there is none. A bare name is looked up
@@ -62,12 +62,7 @@ func (*server) missingCommand(name string, env []string) string {
 
 // firstLine returns the first line of a command, and whether it is readable text.
 func firstLine(path string) (line string, isText bool) {
-	f, err := os.Open(asInput(path))
-	if err != nil {
-		return "", false
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, 256))
+	head, err := smallfile.Head(asInput(path), 256)
 	if err != nil || bytes.IndexByte(head, 0) >= 0 {
 		return "", false
 	}

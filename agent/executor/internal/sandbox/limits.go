@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/agent/peer/durable"
 )
 
 const (
@@ -110,7 +111,7 @@ func (u *unit) availableSpace() (int64, error) {
 // checkFreeSpace returns errDiskFull if the disk with the units' files is nearly full.
 func (u *unit) checkFreeSpace() error {
 	_, err := u.availableSpace()
-	if IsDiskFull(err) {
+	if durable.IsDiskFull(err) {
 		u.recordDiskFull() // now, because ending the unit's processes frees their temporary files
 	}
 	return err

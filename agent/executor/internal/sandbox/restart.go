@@ -64,7 +64,7 @@ func (u *unit) runWithRestartFiles() (err error) {
 	if err := u.workspace.mount(); err != nil {
 		return err
 	}
-	if err := r.restore(); IsDiskFull(err) {
+	if err := r.restore(); durable.IsDiskFull(err) {
 		return err
 	} else if err != nil {
 		u.done.Unfit = child.Text(err.Error())

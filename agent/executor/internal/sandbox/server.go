@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/wire"
+	"idlegrid/agent/peer/durable"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -94,7 +95,7 @@ func (s *server) serveRequest() error {
 	}
 	start := time.Now()
 	u := &unit{server: s, request: request.GetRun(), done: new(gridv1.ExecutorDone), content: emptyContent}
-	if err := u.run(); IsDiskFull(err) {
+	if err := u.run(); durable.IsDiskFull(err) {
 		u.recordDiskFull()
 	} else if err != nil {
 		return err

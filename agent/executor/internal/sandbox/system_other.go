@@ -2,22 +2,12 @@
 
 package sandbox
 
-import (
-	"errors"
-	"syscall"
-)
-
 // Requirements is the hint for a machine on which no sandbox can be created.
 const Requirements = "it needs Linux 5.14 or later with user namespaces, the drop-in native.conf in the systemd service, " +
 	"and the AppArmor profile on Ubuntu; gridagent join --native adds both: see deploy/docs/install.md"
 
 // StartHint is the hint for a sandbox that did not start. Unlike Requirements, it also suits a computer without an agent.
 const StartHint = "check that this computer has Linux 5.14 or later and allows user namespaces; the sandbox for native programs needs both"
-
-// IsDiskFull reports whether an error means that the disk or a quota is exhausted.
-func IsDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
 
 // InstallerFolders returns where the package installer, running as a unit, finds the packages and installs them.
 func InstallerFolders() (packages, prefix string) { return InputDir, EnvironmentDir }

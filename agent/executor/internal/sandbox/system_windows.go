@@ -1,14 +1,11 @@
 package sandbox
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"runtime"
 	"syscall"
-
-	"golang.org/x/sys/windows"
 
 	"idlegrid/agent/executor/internal/host"
 )
@@ -25,11 +22,6 @@ func Attributes() (*syscall.SysProcAttr, error) {
 		return nil, fmt.Errorf("native programs on Windows need amd64, not %s; WebAssembly jobs run here", runtime.GOARCH)
 	}
 	return host.Attributes(), nil
-}
-
-// IsDiskFull reports whether an error means that the disk is full.
-func IsDiskFull(err error) bool {
-	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
 }
 
 // InstallerFolders returns where the package installer, running as a unit, finds the packages and installs them.

@@ -2,12 +2,12 @@ package signals
 
 import (
 	"bytes"
-	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"idlegrid/jobs/smallfile"
 )
 
 // maxFile bounds what is read of a file of the kernel's.
@@ -27,7 +27,7 @@ func pressureOf(root, what string) (pressure, bool) {
 
 // pressureIn reads a file of this form: each cgroup has some, too.
 func pressureIn(file string) (pressure, bool) {
-	content, err := readFile(file)
+	content, err := smallfile.Head(file, maxFile)
 	if err != nil {
 		return pressure{}, false
 	}
@@ -69,19 +69,9 @@ func parsePressure(content []byte) (p pressure, ok bool) {
 	return pressure{}, false
 }
 
-// readFile reads a small file of the kernel's.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFile))
-}
-
 // readWord reads a file that has one word.
 func readWord(path string) (string, error) {
-	content, err := readFile(path)
+	content, err := smallfile.Head(path, maxFile)
 	return strings.TrimSpace(string(content)), err
 }
 

@@ -2,9 +2,7 @@ package draft
 
 import (
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -15,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/smallfile"
 )
 
 const (
@@ -57,10 +56,11 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		j.OnLocale = d.addLocale
 	}
 	for _, name := range s.Scripts {
-		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))
+		head, err := smallfile.Head(filepath.Join(s.Dir, filepath.FromSlash(name)), calls.MaxScript)
 		if err != nil {
 			return nil, err
 		}
+		text := string(head)
 		if strings.HasSuffix(name, "/bin/activate") { // It names its own folder, which units do not need.
 			continue
 		}
@@ -79,16 +79,6 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
 	d.Review = review
 	return unsent.Find(j, unsent.CurrentEnvironment()), nil
-}
-
-func readHead(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close() // It is only read.
-	text, err := io.ReadAll(io.LimitReader(f, calls.MaxScript))
-	return string(text), err
 }
 
 // commandsOf returns a job's command line and exported functions as scripts, and the arguments that differ between units.

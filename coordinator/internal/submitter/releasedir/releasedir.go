@@ -5,7 +5,6 @@ package releasedir
 import (
 	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 
 	"idlegrid/agent/release"
 	"idlegrid/jobs"
+	"idlegrid/jobs/smallfile"
 	"idlegrid/jobs/textfile"
 )
 
@@ -146,12 +146,7 @@ func readDir(dir string) ([]fs.DirEntry, error) {
 
 // readFile reads a file of at most limit bytes.
 func readFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	data, err := smallfile.Head(path, limit+1)
 	if int64(len(data)) > limit {
 		return nil, jobs.Errorf(jobs.Invalid, "%s is too large: the limit is %d bytes", path, limit)
 	}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -18,6 +16,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/smallfile"
 	"idlegrid/jobs/tools"
 )
 
@@ -103,12 +102,8 @@ func readSources(dir string, names []string, isWanted func(name string) bool) (s
 		if !isWanted(name) {
 			continue
 		}
-		f, err := os.Open(filepath.Join(dir, name))
+		text, err := smallfile.Head(filepath.Join(dir, name), maxRScript)
 		if err != nil {
-			return nil, err
-		}
-		text, err := io.ReadAll(io.LimitReader(f, maxRScript))
-		if err := errors.Join(err, f.Close()); err != nil {
 			return nil, err
 		}
 		sources = append(sources, rlibrary.Source{Name: name, Text: string(text)})

@@ -2,13 +2,10 @@ package console
 
 import (
 	"encoding/csv"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
@@ -47,12 +44,8 @@ type Section struct {
 // Show writes data in the format that was asked for.
 func (con *Console) Show(d Data) error {
 	switch con.Format {
-	case FormatJSON:
-		e := json.NewEncoder(con.Wrap(con.Stdout))
-		e.SetIndent("", "  ")
-		return e.Encode(d.Value)
-	case FormatYAML:
-		return program.ShowYAML(con.Wrap(con.Stdout), d.Value)
+	case FormatJSON, FormatYAML:
+		return program.Show(con.Wrap(con.Stdout), con.Format, d.Value, nil)
 	case FormatCSV:
 		return csv.NewWriter(con.Stdout).WriteAll(d.CSV)
 	case FormatName:
@@ -95,20 +88,7 @@ func showSections(to io.Writer, sections []Section) error {
 
 // ShowTable aligns the columns; only the first few if narrow is not 0.
 func ShowTable(to io.Writer, rows [][]string, narrow int) error {
-	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		if narrow > 0 && narrow < len(row) {
-			row = row[:narrow]
-		}
-		cells := make([]string, len(row))
-		for i, cell := range row {
-			cells[i] = Clean(cell)
-		}
-		if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
+	return program.WriteTable(to, rows, narrow, Clean)
 }
 
 // MaxListed bounds the failed units and files that a message lists.
@@ -121,18 +101,11 @@ const (
 )
 
 // Clean makes a text that may come from a program or a peer harmless for a terminal. Line breaks stay.
-func Clean(s string) string { return replaceControls(s, "\n") }
+func Clean(s string) string { return program.CleanExcept(s, "\n") }
 
 // CleanLines is Clean for a program's output. It also keeps tabs, and accepts the line endings of Windows.
-func CleanLines(s string) string { return replaceControls(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t") }
-
-func replaceControls(s, except string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && !strings.ContainsRune(except, r) {
-			return '?'
-		}
-		return r
-	}, strings.ToValidUTF8(s, "?"))
+func CleanLines(s string) string {
+	return program.CleanExcept(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t")
 }
 
 // Brief returns the cleaned first line of a text, shortened if needed.
