@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/mailer"
 	"idlegrid/coordinator/internal/mailrelay"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -134,9 +135,7 @@ func (s *mailService) ReportDelivery(ctx context.Context, req *gridv1.DeliveryRe
 		}
 		if run, err := c.node.Store.Job(jobs.JobID(id)); err == nil && run.Manifest.Submitter == who.ID { // Otherwise it has just expired.
 			runs = append(runs, run.ID)
-			if run.Manifest.Expires.After(expires) {
-				expires = run.Manifest.Expires
-			}
+			expires = when.Later(run.Manifest.Expires, expires)
 		}
 	}
 	if err := c.mailer.RecordDelivery(runs, expires, req.GetDelivered()); err != nil {

@@ -66,6 +66,14 @@ func DigestFromBytes(b []byte) (Digest, error) {
 	return d, nil
 }
 
+// IDsToProto returns digests or IDs as the protocol has them.
+func IDsToProto[ID ~[hashSize]byte](list []ID) (raw [][]byte) {
+	for _, id := range list {
+		raw = append(raw, id[:])
+	}
+	return raw
+}
+
 // ParseDigest reads the text form that String writes and nothing else.
 func ParseDigest(s string) (Digest, error) {
 	var d Digest

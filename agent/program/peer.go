@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -137,10 +138,7 @@ func (p Peer) Foot(s *Sheet, now time.Time) {
 func (p Peer) Peers(s *Sheet) {
 	var rows [][]string
 	for _, m := range p.Members {
-		who := m.Class
-		if who == "" {
-			who = m.Role
-		}
+		who := cmp.Or(m.Class, m.Role)
 		state := "reachable"
 		switch {
 		case m.Draining:

@@ -20,10 +20,7 @@ type Fetched struct {
 
 // Encode returns the record's payload.
 func (f *Fetched) Encode() []byte {
-	p := &gridv1.Fetched{Job: f.Job[:]}
-	for _, pack := range f.Packs {
-		p.Packs = append(p.Packs, pack[:])
-	}
+	p := &gridv1.Fetched{Job: f.Job[:], Packs: jobs.IDsToProto(f.Packs)}
 	return marshal(p)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"maps"
 	"slices"
 
 	"idlegrid/jobs"
@@ -164,11 +165,4 @@ func (p *Pack) Digests(unit uint64) (digests []jobs.Digest) {
 }
 
 // Units returns the units that the pack holds outcomes of, in ascending order.
-func (p *Pack) Units() []uint64 {
-	units := make([]uint64, 0, len(p.units))
-	for u := range p.units {
-		units = append(units, u)
-	}
-	slices.Sort(units)
-	return units
-}
+func (p *Pack) Units() []uint64 { return slices.Sorted(maps.Keys(p.units)) }

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/harvest/signals"
+	"idlegrid/jobs/when"
 )
 
 const (
@@ -402,9 +403,7 @@ func (s *State) until(in Input, p policy.Values, who presence, rules []Rule) tim
 		if at.IsZero() {
 			return at // nobody knows when that ends
 		}
-		if at.After(last) {
-			last = at
-		}
+		last = when.Later(at, last)
 	}
 	return last
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -26,10 +27,7 @@ func (s *serverSide) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		return nil, nil, jobs.Errorf(jobs.Denied, "ask the system who connects: %w", err)
 	}
 	// Who has no name of a user has one of a session.
-	name := caller.User
-	if name == "" {
-		name = "session " + caller.Session
-	}
+	name := cmp.Or(caller.User, "session "+caller.Session)
 	if err := s.take(name); err != nil {
 		return nil, nil, err
 	}

@@ -171,9 +171,7 @@ func (c *Client) Report() (*gridv1.UpgradeReport, *gridv1.UpgradeNeeds, func(*gr
 		Platform: c.o.Updater.Platform, Keys: v.keys, Rollout: v.rollout, State: v.state, Message: strings.ToValidUTF8(v.message, "?"),
 	}
 	needs := &gridv1.UpgradeNeeds{Turn: v.turn, DownloadFailed: v.failures > c.answer.to.failures}
-	for _, digest := range v.stored {
-		needs.Stored = append(needs.Stored, digest[:])
-	}
+	needs.Stored = jobs.IDsToProto(v.stored)
 	if !v.wanted.IsZero() {
 		needs.Wanted = v.wanted[:]
 	}

@@ -14,6 +14,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -60,9 +61,7 @@ func (ws Windows) Allow(at time.Time) bool { return ws.Include(at) && ws.Include
 // From returns the parts of the windows that are not before a time.
 func (ws Windows) From(at time.Time) (later Windows) {
 	for _, w := range ws {
-		if w.From.Before(at) {
-			w.From = at
-		}
+		w.From = when.Later(at, w.From)
 		if w.Until.IsZero() || w.From.Before(w.Until) {
 			later = append(later, w)
 		}

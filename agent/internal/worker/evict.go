@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 // evicter is a Runner that weighs the units' progress when it ends frozen ones.

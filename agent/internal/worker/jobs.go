@@ -11,10 +11,10 @@ import (
 	"idlegrid/agent/internal/worker/link"
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 

@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 // meterInterval is the shortest time between two readings of the agent's own CPU time.

@@ -6,9 +6,9 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/when"
 )
 
 const (

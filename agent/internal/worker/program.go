@@ -10,12 +10,12 @@ import (
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/loop"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 // keptWork is the running time that a unit would have repeated if it had been restarted whenever it was parked. A restart loses

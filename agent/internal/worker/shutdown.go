@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/checkpoints"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 // step does everything that is due, and returns when to take the next step at the latest.

@@ -8,8 +8,8 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -3,13 +3,13 @@ package blobs
 import (
 	"errors"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 // neverVerified is the verification time of a readable blob that may have changed.
@@ -100,5 +100,5 @@ func refTime(e fs.DirEntry, now time.Time) time.Time {
 	if err != nil {
 		return now
 	}
-	return slices.MinFunc([]time.Time{now, info.ModTime()}, time.Time.Compare)
+	return when.Earlier(info.ModTime(), now)
 }

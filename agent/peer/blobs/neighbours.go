@@ -78,11 +78,7 @@ func (s *Service) Announce(ctx context.Context, req *gridv1.AnnounceDownloadRequ
 	if err := errors.Join(jobErr, err); err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "announce: %w", err)
 	}
-	reply := &gridv1.AnnounceDownloadReply{}
-	for _, id := range s.o.Fetcher.tracker.announce(arrivalKey{job, d}, caller.ID) {
-		reply.Predecessors = append(reply.Predecessors, id[:])
-	}
-	return reply, nil
+	return &gridv1.AnnounceDownloadReply{Predecessors: jobs.IDsToProto(s.o.Fetcher.tracker.announce(arrivalKey{job, d}, caller.ID))}, nil
 }
 
 // awaitDownload waits while this peer downloads a blob but has no bytes after the first resume to relay. It returns an error of

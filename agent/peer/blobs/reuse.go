@@ -82,10 +82,7 @@ func (s *Service) reuseAll(caller identity.Caller, job jobs.JobID, digests []job
 // the job. That list is valid even with an error.
 func Reuse(ctx context.Context, conn grpc.ClientConnInterface, job jobs.JobID, digests []jobs.Digest) (kept []jobs.Digest, err error) {
 	for part := range slices.Chunk(digests, MaxHave) {
-		request := &gridv1.HaveRequest{Job: job[:], Reuse: true}
-		for _, d := range part {
-			request.Digests = append(request.Digests, d[:])
-		}
+		request := &gridv1.HaveRequest{Job: job[:], Reuse: true, Digests: jobs.IDsToProto(part)}
 		reply, err := gridv1.NewBlobsClient(conn).Have(ctx, request)
 		if err != nil {
 			return kept, err

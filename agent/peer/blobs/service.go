@@ -357,9 +357,7 @@ func (h header) isForwarded() bool { return !h.source.IsZero() }
 
 func (h header) toProto() *gridv1.PutHeader {
 	p := &gridv1.PutHeader{Job: h.claim.Job[:], Blob: record.BlobToProto(h.blob), Kind: gridv1.BlobKind(h.claim.Kind), Unit: h.claim.Unit}
-	for _, d := range h.keep {
-		p.Keep = append(p.Keep, d[:])
-	}
+	p.Keep = jobs.IDsToProto(h.keep)
 	if h.isForwarded() {
 		p.Source = h.source[:]
 	}

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 // seat is one live name: one run of one agent.
@@ -182,15 +183,11 @@ func (r *roster) show(now time.Time) {
 	for _, seats := range r.seats {
 		s := seats[len(seats)-1]
 		if expired(s.expires, now) {
-			if s.expires.After(r.since) {
-				r.since = s.expires
-			}
+			r.since = when.Later(s.expires, r.since)
 			continue
 		}
 		r.shown = append(r.shown, s.member)
-		if s.expires.Before(r.until) {
-			r.until = s.expires
-		}
+		r.until = when.Earlier(s.expires, r.until)
 	}
 	slices.SortFunc(r.shown, func(a, b peer.Member) int { return a.ID.Compare(b.ID) })
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -160,10 +162,7 @@ func (t *transport) Shutdown() error {
 	t.g.cancel()
 	t.mu.Lock()
 	t.down = true
-	open := make([]*stream, 0, len(t.open))
-	for s := range t.open {
-		open = append(open, s)
-	}
+	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, s := range open {
 		_ = s.Close() // what a peer has not read by now is lost either way

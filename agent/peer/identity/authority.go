@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 // Files of an authority in the coordinator's state folder, beside rootFile.
@@ -218,9 +219,7 @@ func (a *Authority) Issue(request []byte, g Grant, ttl time.Duration) ([][]byte,
 func (a *Authority) leafTemplate(g Grant, id jobs.KeyID, ttl time.Duration) (*x509.Certificate, error) {
 	now := a.Now()
 	until := now.Add(ttl)
-	if a.cert.NotAfter.Before(until) {
-		until = a.cert.NotAfter
-	}
+	until = when.Earlier(a.cert.NotAfter, until)
 	if !until.After(now) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Expired, "the issuing certificate ended at %s", until),
 			"bring root-key.pem back and run: gridcoordinator reissue")

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
@@ -81,9 +82,7 @@ type tokenPayload struct {
 
 // Mint makes a token's text.
 func (a *Authority) Mint(spec TokenSpec) (string, error) {
-	if spec.TTL == 0 {
-		spec.TTL = defaultTokenLife
-	}
+	spec.TTL = cmp.Or(spec.TTL, defaultTokenLife)
 	if spec.TTL < 0 || spec.TTL > maxTokenLife {
 		return "", jobs.Errorf(jobs.Invalid, "a token for %s, expected at most %s", spec.TTL, maxTokenLife)
 	}

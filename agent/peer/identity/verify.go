@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 // Bounds of a chain, so that nobody makes a peer parse or verify much: the grid's own have two certificates
@@ -133,12 +134,8 @@ func parse(der []byte) (*x509.Certificate, error) {
 func common(certs []*x509.Certificate) (from, until time.Time) {
 	from, until = certs[0].NotBefore, certs[0].NotAfter
 	for _, c := range certs[1:] {
-		if c.NotBefore.After(from) {
-			from = c.NotBefore
-		}
-		if c.NotAfter.Before(until) {
-			until = c.NotAfter
-		}
+		from = when.Later(c.NotBefore, from)
+		until = when.Earlier(c.NotAfter, until)
 	}
 	return from, until
 }

@@ -41,11 +41,7 @@ func (s recheckService) Recheck(ctx context.Context, req *gridv1.RecheckRequest)
 	if err != nil {
 		return nil, err
 	}
-	reply := &gridv1.RecheckReply{}
-	for _, d := range lost {
-		reply.Lost = append(reply.Lost, d[:])
-	}
-	return reply, nil
+	return &gridv1.RecheckReply{Lost: jobs.IDsToProto(lost)}, nil
 }
 
 func parseRecheck(req *gridv1.RecheckRequest) (shard jobs.ShardID, packs []jobs.Digest, err error) {

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/when"
 )
 
 const (
@@ -159,7 +160,7 @@ func (n *Node) learnCoordinator(others []peer.Member) {
 
 // renewExpired renews a certificate that ended while this peer was off: without it nobody lets it in.
 func (n *Node) renewExpired(ctx context.Context) error {
-	ends := slices.MinFunc([]time.Time{n.Identity().Caller().NotAfter, n.voucher().NotAfter}, time.Time.Compare)
+	ends := when.Earlier(n.Identity().Caller().NotAfter, n.voucher().NotAfter)
 	if n.o.Wall().Before(ends) {
 		return nil
 	}

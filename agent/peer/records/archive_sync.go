@@ -41,10 +41,7 @@ func (s *Store) SyncArchive(ctx context.Context, conn grpc.ClientConnInterface) 
 // pullArchived fetches those of some jobs that a peer has archived.
 func (s *Store) pullArchived(ctx context.Context, client gridv1.ArchiveClient, list []jobs.JobID, mayWait bool) error {
 	for part := range slices.Chunk(list, MaxJobIDs) {
-		req := &gridv1.PullArchiveRequest{Background: mayWait}
-		for _, job := range part {
-			req.Jobs = append(req.Jobs, job[:])
-		}
+		req := &gridv1.PullArchiveRequest{Background: mayWait, Jobs: jobs.IDsToProto(part)}
 		stream, err := client.Pull(ctx, req)
 		if err != nil {
 			return err

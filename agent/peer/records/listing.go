@@ -51,7 +51,7 @@ func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listin
 		return err
 	}
 	for part := range slices.Chunk(l.ids, listedPerMessage) {
-		if err := send(&gridv1.PullReply{Ids: DigestsToProto(part)}); err != nil {
+		if err := send(&gridv1.PullReply{Ids: jobs.IDsToProto(part)}); err != nil {
 			return err
 		}
 	}

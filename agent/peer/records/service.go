@@ -62,7 +62,7 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 			}
 			ids = slices.DeleteFunc(ids, func(id jobs.Digest) bool { return !offered[id] })
 		}
-		reply.Ids = DigestsToProto(window(ids, rand.IntN(len(ids)+1), maxIDs))
+		reply.Ids = jobs.IDsToProto(window(ids, rand.IntN(len(ids)+1), maxIDs))
 	}
 	if err := s.store.pace(ctx, scope.Reports, proto.Size(req)+proto.Size(reply), maxMessageWait); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 		}
 	}
 	failpoint.Hit("records.answering")
-	return &gridv1.PushReply{Kept: DigestsToProto(kept), Refused: RefusalsToProto(refused)}, nil
+	return &gridv1.PushReply{Kept: jobs.IDsToProto(kept), Refused: RefusalsToProto(refused)}, nil
 }
 
 // mayPush decides which records a role may push. Peers push any, and people their own statements, which the store verifies. A submitter

@@ -35,7 +35,7 @@ func (n *network) readable() *readable {
 // pulled returns how many records a caller gets.
 func (r *readable) pulled(id *identity.Identity, scope records.Scope, ids ...jobs.Digest) int {
 	r.t.Helper()
-	req := &gridv1.PullRequest{Scope: &gridv1.Scope{}, Ids: records.DigestsToProto(ids)}
+	req := &gridv1.PullRequest{Scope: &gridv1.Scope{}, Ids: jobs.IDsToProto(ids)}
 	if scope.Reports {
 		req.Scope = records.ShardToProto(scope.Shard)
 	}

@@ -90,7 +90,7 @@ func (q Query) syncRequest(scope Scope, dir Direction) (*gridv1.SyncRequest, err
 	// A worker has few of a shard's reports. Without its list, a new steward would send all IDs to each worker.
 	ids, err := q.IDs(scope)
 	if len(ids) < maxIDs {
-		req.Offered = DigestsToProto(ids)
+		req.Offered = jobs.IDsToProto(ids)
 	}
 	return req, err
 }
@@ -135,7 +135,7 @@ func (q Query) missing(ids [][]byte) ([][]byte, error) {
 	for _, p := range places {
 		delete(missing, p.Key.ID())
 	}
-	return DigestsToProto(slices.Collect(maps.Keys(missing))), nil
+	return jobs.IDsToProto(slices.Collect(maps.Keys(missing))), nil
 }
 
 // compare returns which of our sorted IDs a peer lacks and which of its IDs we lack, as far as its list tells.
@@ -182,10 +182,7 @@ func between(first, last jobs.Digest) func(jobs.Digest) bool {
 
 // Pull fetches records by ID from a peer and keeps the valid ones.
 func (s *Store) Pull(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, ids ...jobs.Digest) error {
-	req := &gridv1.PullRequest{Scope: scope.toProto()}
-	for _, id := range ids {
-		req.Ids = append(req.Ids, id[:])
-	}
+	req := &gridv1.PullRequest{Scope: scope.toProto(), Ids: jobs.IDsToProto(ids)}
 	return s.pull(ctx, gridv1.NewRecordsClient(conn), req)
 }
 
@@ -313,15 +310,6 @@ func RefusalsToProto(list []Refusal) []*gridv1.Refusal {
 	var out []*gridv1.Refusal
 	for _, r := range list {
 		out = append(out, &gridv1.Refusal{Id: r.ID[:], Reason: r.Reason, Final: r.Final})
-	}
-	return out
-}
-
-// DigestsToProto returns digests as the protocol has them.
-func DigestsToProto(list []jobs.Digest) [][]byte {
-	var out [][]byte
-	for _, d := range list {
-		out = append(out, d[:])
 	}
 	return out
 }

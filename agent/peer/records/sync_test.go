@@ -363,7 +363,7 @@ func TestWindows(t *testing.T) {
 		ours, theirs := draw("ours"), draw("theirs")
 		pushed, wanted := map[jobs.Digest]bool{}, map[jobs.Digest]bool{}
 		for start := range len(theirs) + 1 {
-			push, want, err := records.Compare(ours, records.DigestsToProto(records.Window(theirs, start, most)), most)
+			push, want, err := records.Compare(ours, jobs.IDsToProto(records.Window(theirs, start, most)), most)
 			if err != nil {
 				t.Fatal(err)
 			}

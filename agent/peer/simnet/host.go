@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -171,10 +173,7 @@ func (h *Host) forget(c io.Closer) {
 func (h *Host) stop() {
 	h.mu.Lock()
 	h.down = true
-	open := make([]io.Closer, 0, len(h.open))
-	for c := range h.open {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(h.open))
 	h.mu.Unlock()
 	for _, c := range open {
 		_ = c.Close() // only a second Close fails

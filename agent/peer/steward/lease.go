@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -30,12 +31,8 @@ type Lease struct {
 
 // OrDefault fills in what is zero.
 func (l Lease) OrDefault() Lease {
-	if l.Period == 0 {
-		l.Period = DefaultPeriod
-	}
-	if l.TTL == 0 {
-		l.TTL = DefaultTTL
-	}
+	l.Period = cmp.Or(l.Period, DefaultPeriod)
+	l.TTL = cmp.Or(l.TTL, DefaultTTL)
 	return l
 }
 

@@ -103,9 +103,7 @@ func (s *Steward) addLeases(reply *gridv1.SummaryReply, req *gridv1.SummaryReque
 	}
 	l.leases.expire(now)
 	reply.Lent = min(reply.Open, l.leasedUnits())
-	for _, id := range l.leases.lessees() {
-		reply.Lessees = append(reply.Lessees, id[:])
-	}
+	reply.Lessees = jobs.IDsToProto(l.leases.lessees())
 	return s.withLedger(shard, func(led *ledger.Ledger) {
 		reply.RunTimes = l.runTimes(led, now)
 		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {

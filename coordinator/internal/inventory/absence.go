@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -44,9 +45,7 @@ func (s *Service) markGone(machines []*gridv1.EnrolledMachine) {
 // absentSince returns the value of EnrolledMachine.absent_since for a machine that is off. A machine that is on renews its
 // certificate after half of its lifetime. A restored coordinator has forgotten the renewals before restoredAt.
 func absentSince(renewed, restoredAt, now time.Time) int64 {
-	if restoredAt.After(renewed) {
-		renewed = restoredAt
-	}
+	renewed = when.Later(restoredAt, renewed)
 	if now.Sub(renewed) <= identity.CertificateLife {
 		return 0
 	}

@@ -105,9 +105,7 @@ func (s *Service) Progress(ctx context.Context, req *gridv1.SummaryRequest) (*gr
 	}
 	reply := progress.Count(job.Manifest, shard.Shard)
 	if who.Role == peer.Operator { // A PC that lies about its progress must be found to be revoked.
-		for _, id := range s.Node.Notices.Keepers(shard) {
-			reply.OfflineKeepers = append(reply.OfflineKeepers, id[:])
-		}
+		reply.OfflineKeepers = jobs.IDsToProto(s.Node.Notices.Keepers(shard))
 	}
 	return reply, nil
 }

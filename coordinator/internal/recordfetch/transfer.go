@@ -98,7 +98,7 @@ func (t *transfer) pullShare(ctx context.Context, ids []jobs.Digest) error {
 // pull fetches records by their IDs, and reports whether the sink has refused any.
 func (t *transfer) pull(ctx context.Context, ids []jobs.Digest) (anyRefused bool, err error) {
 	req := t.query.request()
-	req.Ids = records.DigestsToProto(ids)
+	req.Ids = jobs.IDsToProto(ids)
 	count := 0
 	err = receive(ctx, t.conn, req, func(reply *gridv1.PullReply) error {
 		if count += len(reply.GetRecords()); count > len(ids) || len(reply.GetRecords()) == 0 {

@@ -62,10 +62,7 @@ func (r *rollout) updateDownload(id jobs.AgentID, needs *gridv1.UpgradeNeeds, p 
 	if !wanted.IsZero() && !d.isActive(p.now) {
 		d.sources, d.began = r.chooseSources(id, p), p.now
 	}
-	for _, source := range d.sources {
-		sources = append(sources, source[:])
-	}
-	return sources
+	return jobs.IDsToProto(d.sources)
 }
 
 // chooseSources returns from where a machine may download its wanted package now. The coordinator sends a package to one machine

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -107,9 +108,7 @@ func (s *logins) redeem(ticket string, now time.Time) (secret string, l *login, 
 		return "", nil, jobs.Errorf(jobs.Denied, "this link was used already, or is older than five minutes")
 	}
 	l = &login{who: t.who, name: t.name, job: t.job, form: rand.Text(), made: now, ends: now.Add(sessionLife)}
-	if l.who.NotAfter.Before(l.ends) {
-		l.ends = l.who.NotAfter
-	}
+	l.ends = when.Earlier(l.who.NotAfter, l.ends)
 	secret, err = put(s.sessions, maxSessions, l, now)
 	return secret, l, err
 }

@@ -5,6 +5,7 @@
 package conda
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -60,9 +61,7 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 	defer root.Close()
 	in := &installer{Options: options, prefix: prefix, root: root, remaining: options.MaxBytes, folders: map[string]bool{".": true}}
 	in.files = map[string]bool{}
-	if in.remaining == 0 {
-		in.remaining = math.MaxInt64
-	}
+	in.remaining = cmp.Or(in.remaining, math.MaxInt64)
 	if in.Run == nil {
 		in.Run = in.runDirectly
 	}

@@ -67,10 +67,7 @@ func (h Hours) String() string {
 		for _, s := range h.Days[i] {
 			spans = append(spans, fmt.Sprintf("%02d:%02d-%02d:%02d", s.From/60, s.From%60, s.To/60, s.To%60))
 		}
-		text := strings.Join(spans, " and ")
-		if text == "" {
-			text = none
-		}
+		text := cmp.Or(strings.Join(spans, " and "), none)
 		parts = append(parts, name+": "+text)
 	}
 	return "{" + strings.Join(parts, ", ") + "}"

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -31,10 +32,7 @@ func DefaultPaths(state string) Paths {
 	}
 	switch runtime.GOOS {
 	case "windows":
-		data := os.Getenv("ProgramData")
-		if data == "" {
-			data = `C:\ProgramData`
-		}
+		data := cmp.Or(os.Getenv("ProgramData"), `C:\ProgramData`)
 		machine, zone = filepath.Join(data, "idlegrid", "policy"), ""
 	case "darwin":
 		machine = "/Library/Application Support/idlegrid/policy"

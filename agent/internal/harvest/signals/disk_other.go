@@ -3,6 +3,7 @@
 package signals
 
 import (
+	"cmp"
 	"time"
 
 	gopsutil "github.com/shirou/gopsutil/v3/disk"
@@ -17,10 +18,7 @@ func diskTime(o Options) (time.Duration, error) {
 	}
 	var most uint64
 	for _, d := range all {
-		busy := d.IoTime
-		if busy == 0 {
-			busy = d.ReadTime + d.WriteTime
-		}
+		busy := cmp.Or(d.IoTime, d.ReadTime+d.WriteTime)
 		most = max(most, busy)
 	}
 	return time.Duration(most) * time.Millisecond, nil

@@ -1,6 +1,7 @@
 package signals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -31,9 +32,7 @@ type Options struct {
 }
 
 func (o *Options) fill() {
-	if o.Root == "" {
-		o.Root = "/"
-	}
+	o.Root = cmp.Or(o.Root, "/")
 	if o.OwnCPU == nil {
 		o.OwnCPU = func() time.Duration { return 0 }
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 

@@ -5,11 +5,11 @@ import (
 	"math"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -8,10 +8,10 @@ package link
 import (
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 

@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/when"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/loop"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -9,7 +9,6 @@ import (
 
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/loop"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
@@ -17,6 +16,7 @@ import (
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/when"
 )
 
 const (

@@ -37,13 +37,13 @@ import (
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/link"
 	"idlegrid/agent/internal/worker/loop"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/when"
 )
 
 const (

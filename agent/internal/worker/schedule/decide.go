@@ -6,8 +6,8 @@ import (
 
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/link"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 const (

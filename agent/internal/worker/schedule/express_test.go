@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 func shareWithHeavyUser() *Share {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/lease"
-	"idlegrid/agent/internal/worker/when"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
+	"idlegrid/jobs/when"
 )
 
 // If long units fill an agent, a job with an express turn may pause one of them, and run one unit in its place. The paused run

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs/when"
 )
 
 // demand is which work the agent would request now.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 
@@ -106,10 +107,7 @@ func (q *inquiry) mayRun(u *unit, pc jobs.AgentID) bool {
 
 // pcs returns the PCs that are available or have run the job, in order.
 func (q *inquiry) pcs() []jobs.AgentID {
-	all := slices.Clone(q.available)
-	for pc := range q.platforms {
-		all = append(all, pc)
-	}
+	all := slices.AppendSeq(slices.Clone(q.available), maps.Keys(q.platforms))
 	slices.SortFunc(all, jobs.AgentID.Compare)
 	return slices.Compact(all)
 }

@@ -1,4 +1,4 @@
-// Package when compares the deadlines of the worker's components.
+// Package when compares deadlines.
 package when
 
 import "time"
