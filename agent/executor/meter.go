@@ -25,15 +25,14 @@ func (p *process) meter(interval time.Duration, report func(Usage)) (end func())
 	m := usageMeter{process: p, at: p.clock(), cpu: p.units}
 	go func() {
 		defer close(ended)
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
+		ticks := time.Tick(interval)
 		for {
 			select {
 			case <-done:
 				return
 			case <-p.ended:
 				return
-			case <-ticker.C:
+			case <-ticks:
 				if cpu, ok := p.cpu(); ok && !p.isFrozen() {
 					report(Usage{CPU: cpu, Lost: m.lost(cpu)})
 				}

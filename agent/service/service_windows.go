@@ -304,8 +304,7 @@ func (s Service) stop(ctx context.Context, h *mgr.Service) error {
 func (s Service) await(ctx context.Context, h *mgr.Service, want svc.State, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	tick := time.NewTicker(look)
-	defer tick.Stop()
+	tick := time.Tick(look)
 	for {
 		now, err := h.Query()
 		switch {
@@ -319,7 +318,7 @@ func (s Service) await(ctx context.Context, h *mgr.Service, want svc.State, with
 		select {
 		case <-ctx.Done():
 			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s is still in state %d: %w", s.Name, now.State, ctx.Err()), "its log may say why: %s", s.logPath())
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // MaxStreamedOutcome bounds an encoded OutcomeStream, in bytes. It leaves room for the index and for 8 MiB of other
-// outcomes in a pack of 1 GiB, the largest blob that agents hold. DecodeOutcome reads only up to MaxOutcome.
+// outcomes in a pack of 1 GiB, the largest blob that agents hold.
 const MaxStreamedOutcome = 1<<30 - 16<<20
 
 // The field numbers of the messages Outcome and OutFile.
@@ -134,8 +134,8 @@ func (s *OutcomeStream) Digest() (jobs.Digest, error) {
 	return b.Digest, err
 }
 
-// OpenOutcome parses an encoded outcome without reading its data, which stays in r. Like DecodeOutcome, it accepts
-// only canonical bytes.
+// OpenOutcome parses an encoded outcome without reading its data, which stays in r. It accepts only canonical bytes, because
+// others would give one outcome two digests.
 func OpenOutcome(r io.ReaderAt, size int64) (*OutcomeStream, error) {
 	p := &outcomeParser{r: r}
 	s := &OutcomeStream{ExitCode: uint32(p.number(fieldExitCode, protowire.VarintType, size))}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
 	"idlegrid/agent/internal/local"
@@ -79,9 +80,7 @@ func newPause() *cobra.Command {
 	}
 	state := program.StateFlag(cmd, "agent")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return pause(cmd, *state, args, "paused", func(ctx context.Context, c gridv1.OwnerClient, r *gridv1.PauseRequest) (*gridv1.PauseReply, error) {
-			return c.Pause(ctx, r)
-		})
+		return pause(cmd, *state, args, "paused", gridv1.OwnerClient.Pause)
 	}
 	return cmd
 }
@@ -97,17 +96,14 @@ func newStopJobs() *cobra.Command {
 	}
 	state := program.StateFlag(cmd, "agent")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return pause(cmd, *state, args, "all work is released; paused",
-			func(ctx context.Context, c gridv1.OwnerClient, r *gridv1.PauseRequest) (*gridv1.PauseReply, error) {
-				return c.StopJobs(ctx, r)
-			})
+		return pause(cmd, *state, args, "all work is released; paused", gridv1.OwnerClient.StopJobs)
 	}
 	return cmd
 }
 
 func pause(
 	cmd *cobra.Command, state string, args []string, said string,
-	do func(context.Context, gridv1.OwnerClient, *gridv1.PauseRequest) (*gridv1.PauseReply, error),
+	do func(gridv1.OwnerClient, context.Context, *gridv1.PauseRequest, ...grpc.CallOption) (*gridv1.PauseReply, error),
 ) error {
 	r, err := pauseOf(args, time.Now())
 	if err != nil {
@@ -115,7 +111,7 @@ func pause(
 	}
 	var reply *gridv1.PauseReply
 	err = askOwner(cmd.Context(), state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-		reply, err = do(ctx, c, r)
+		reply, err = do(c, ctx, r)
 		return err
 	})
 	if err != nil {

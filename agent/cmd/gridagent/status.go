@@ -43,8 +43,7 @@ const watchEvery = 2 * time.Second
 func watchStatus(cmd *cobra.Command, state, format string) error {
 	screen, isFile := cmd.OutOrStdout().(*os.File)
 	onScreen := isFile && term.IsTerminal(int(screen.Fd()))
-	ticker := time.NewTicker(watchEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(watchEvery)
 	for {
 		if onScreen {
 			fmt.Fprint(screen, "\x1b[H\x1b[2J")
@@ -55,7 +54,7 @@ func watchStatus(cmd *cobra.Command, state, format string) error {
 		select {
 		case <-cmd.Context().Done():
 			return nil
-		case <-ticker.C:
+		case <-ticks:
 		}
 		if !onScreen && format != program.FormatJSON {
 			fmt.Fprintln(cmd.OutOrStdout(), map[string]string{program.FormatYAML: "---"}[format])

@@ -153,13 +153,12 @@ func (c *Client) place(ctx context.Context, g goal, data payload) ([]record.Enve
 
 // run returns when all copies exist, when the grace period has ended, or when no member is left to wait for.
 func (p *placement) run() {
-	check := time.NewTicker(checkEvery)
-	defer check.Stop()
+	check := time.Tick(checkEvery)
 	for p.ask(); p.isWaiting(); p.ask() {
 		select {
 		case a := <-p.answers:
 			p.record(a)
-		case <-check.C:
+		case <-check:
 		}
 	}
 }

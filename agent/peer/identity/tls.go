@@ -21,7 +21,7 @@ type Accept struct {
 	Clock func() time.Time
 }
 
-// ServerTLS returns settings for a server: TLS 1.3, and a client certificate by the rules of VerifyChain. The
+// ServerTLS returns settings for a server: TLS 1.3, and a client certificate that is valid now and leads to the root. The
 // identity is asked for at each handshake, so a renewed one comes into use. The caller sets NextProtos, and
 // learns by Accept.Caller who connected.
 //

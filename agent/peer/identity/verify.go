@@ -18,19 +18,6 @@ const (
 	maxCertificate = 4 << 10
 )
 
-// VerifyChain returns who a chain (leaf first, without the root) belongs to, if it leads to the root and is
-// valid at the given time. An expired one is an error of kind jobs.Expired.
-func VerifyChain(chain [][]byte, root []byte, now time.Time) (Caller, error) {
-	v, err := verify(chain, root)
-	if err != nil {
-		return Caller{}, err
-	}
-	if err := v.at(now); err != nil {
-		return Caller{}, err
-	}
-	return v.caller, nil
-}
-
 // VerifyAuthor returns who a chain belongs to without looking at today's date: when a record was signed
 // cannot be proven, so its author's certificate counts for ever. The certificates of the chain must still
 // have been valid all at one time.
@@ -61,8 +48,8 @@ func (v verified) at(now time.Time) error {
 	return nil
 }
 
-// verify checks everything about a chain but today's date. What it says follows from the bytes alone, so that a chain
-// that was good once is good for ever and remembered.
+// verify checks everything about a chain (leaf first, without the root) but today's date. What it says follows from the bytes alone, so that
+// a chain that was good once is good for ever and remembered.
 func verify(chain [][]byte, root []byte) (verified, error) {
 	if len(chain) == 0 || len(chain) > maxChain {
 		return verified{}, jobs.Errorf(jobs.Denied, "a chain of %d certificates, expected 1 to %d", len(chain), maxChain)

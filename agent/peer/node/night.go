@@ -139,15 +139,14 @@ func (n *Node) keepNotices(ctx context.Context) {
 	if class := n.Identity().Caller().Class; class == peer.Office || class == peer.Laptop {
 		saveEvery = saveNoticesOnPC
 	}
-	save := time.NewTicker(saveEvery)
-	defer save.Stop()
+	save := time.Tick(saveEvery)
 	defer n.saveNotices()
 	var refreshedAt time.Time
 	for n.publishReach(); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-save.C:
+		case <-save:
 			n.publishReach()
 			n.saveNotices()
 		case <-n.staleNotices:

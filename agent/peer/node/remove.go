@@ -18,8 +18,7 @@ const stoppedEvery = 50 * time.Millisecond
 
 // AwaitStopped returns when no process has a state folder in use.
 func AwaitStopped(ctx context.Context, state string) error {
-	ticker := time.NewTicker(stoppedEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(stoppedEvery)
 	for {
 		runs, err := Running(state)
 		if err != nil || !runs {
@@ -28,7 +27,7 @@ func AwaitStopped(ctx context.Context, state string) error {
 		select {
 		case <-ctx.Done():
 			return jobs.Errorf(jobs.Unavailable, "%s is still in use: %w", state, context.Cause(ctx))
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }

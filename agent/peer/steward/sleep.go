@@ -27,15 +27,14 @@ type watchState struct {
 // steward. It also forgets the leases of shards that another steward lends now, takes over those that nobody lends any more,
 // and wakes others for what waits.
 func (s *Steward) Watch(ctx context.Context, woke func()) {
-	ticker := time.NewTicker(beatEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(beatEvery)
 	for {
 		s.look(time.Now(), woke)
 		s.takeOver(time.Now())
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }

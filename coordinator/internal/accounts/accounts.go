@@ -144,8 +144,7 @@ func (b *Book) Close() error { return b.db.Close() }
 
 // Run writes what changes until ctx ends, and a last time then.
 func (b *Book) Run(ctx context.Context) {
-	ticker := time.NewTicker(saveEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(saveEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -153,7 +152,7 @@ func (b *Book) Run(ctx context.Context) {
 			return
 		case <-b.becameReady:
 			b.save(time.Now())
-		case <-ticker.C:
+		case <-ticks:
 			b.save(time.Now())
 		}
 	}

@@ -37,14 +37,13 @@ type Service struct {
 
 // Run wakes PCs for new jobs, and for those that all PCs have left unfinished, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	ticker := time.NewTicker(seedCheckEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(seedCheckEvery)
 	attempts := map[jobs.JobID]*restart{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-ticks:
 		}
 		for _, id := range s.Unseeded() {
 			if job, err := s.Node.Store.Job(id); err == nil && s.Node.Store.IsRunnable(id) && !job.Control().Held {

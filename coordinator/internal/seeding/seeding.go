@@ -136,8 +136,7 @@ func New(o Options) *Seeder {
 // Run hands over what is not yet, until ctx ends: jobs that could not be, and those that were live before the
 // coordinator started, which are not new to the grid.
 func (s *Seeder) Run(ctx context.Context) {
-	ticker := time.NewTicker(retryEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(retryEvery)
 	var work sync.WaitGroup
 	defer work.Wait()
 	earlier := idsOf(s.o.Store.RunnableJobs())
@@ -145,7 +144,7 @@ func (s *Seeder) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-ticks:
 		}
 		live := s.o.Store.RunnableJobs()
 		current := idsOf(live)

@@ -92,8 +92,7 @@ func New(o Options) *Gatherer {
 // Run gathers until ctx ends.
 func (g *Gatherer) Run(ctx context.Context) {
 	const watches = int(gatherEvery / watchEvery)
-	ticker := time.NewTicker(watchEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(watchEvery)
 	for tick := 0; ; tick++ {
 		if tick%watches == 0 {
 			g.gather(ctx, tick/watches%doneEvery)
@@ -103,7 +102,7 @@ func (g *Gatherer) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }

@@ -41,8 +41,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request, l *login) {
 		p.tell(w, l, err)
 		return
 	}
-	tick := time.NewTicker(changeEvery)
-	defer tick.Stop()
+	tick := time.Tick(changeEvery)
 	for first := true; ; first = false {
 		if p.in(r) == nil {
 			_ = s.send("end", []byte("You are logged out: open the page with a new link.")) // it ends either way
@@ -56,7 +55,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request, l *login) {
 			return
 		case <-p.ended.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

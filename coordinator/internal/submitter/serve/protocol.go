@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/timing"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -118,32 +119,23 @@ func parseRequest(line []byte) (r request, err error) {
 		}
 		return r, jobs.WithHint(jobs.Errorf(jobs.Invalid, "a request is not a JSON object: %.80q", line), "send one JSON object on each line")
 	}
-	missing := ""
-	switch r.Request {
-	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe, requestReview, requestFolders,
-		requestOffer, requestFlush, requestJudge:
-		if r.Path == "" {
-			missing = "path"
-		} else if (r.Request == requestCollect || r.Request == requestFlush) && r.Into == "" {
-			missing = "into"
-		}
-	case requestAttach:
-		if r.Job == "" {
-			missing = "job"
-		}
-	case requestAck, requestCancel, requestDetach:
-	default:
-		return r, jobs.Errorf(jobs.Invalid,
-			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect, describe, review, folders, "+
-				"offer, flush or judge", r.Request)
-	}
-	if r.ID == "" {
+	known := append([]string{requestCheck, requestSubmit, requestAttach, requestAck, requestCancel, requestDetach}, fileRequests()...)
+	var missing string
+	switch {
+	case !slices.Contains(known, r.Request):
+		return r, jobs.Errorf(jobs.Invalid, "unknown request %.40q: expected %s", r.Request, wording.Either(known))
+	case r.ID == "":
 		missing = "id"
+	case r.Request == requestAttach && r.Job == "":
+		missing = "job"
+	case r.Request != requestAttach && r.opens() && r.Path == "":
+		missing = "path"
+	case (r.Request == requestCollect || r.Request == requestFlush) && r.Into == "":
+		missing = "into"
+	default:
+		return r, nil
 	}
-	if missing != "" {
-		return r, jobs.Errorf(jobs.Invalid, "the request %s needs the field %q", r.Request, missing)
-	}
-	return r, nil
+	return r, jobs.Errorf(jobs.Invalid, "the request %s needs the field %q", r.Request, missing)
 }
 
 // header starts every event.

@@ -107,11 +107,10 @@ func every(interval time.Duration, show func(last bool)) (end func()) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		ticks := time.NewTicker(interval)
-		defer ticks.Stop()
+		ticks := time.Tick(interval)
 		for {
 			select {
-			case <-ticks.C:
+			case <-ticks:
 				show(false)
 			case <-stop:
 				show(true)

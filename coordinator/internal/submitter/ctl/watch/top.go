@@ -73,8 +73,7 @@ func runTop(ctx context.Context, con *console.Console, g *gridclient.Client, o t
 func printTop(ctx context.Context, con *console.Console, poll func(context.Context) topLook, o topOptions) error {
 	s, all := newScreen(con.Stdout), &topView{}
 	s.numeric = true
-	ticker := time.NewTicker(o.interval)
-	defer ticker.Stop()
+	ticks := time.Tick(o.interval)
 	for n := 1; ; n++ {
 		l := poll(ctx)
 		if ctx.Err() != nil {
@@ -89,7 +88,7 @@ func printTop(ctx context.Context, con *console.Console, poll func(context.Conte
 		}
 		select {
 		case <-ctx.Done():
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }
@@ -111,8 +110,7 @@ func drawTop(ctx context.Context, con *console.Console, poll func(context.Contex
 	}
 	resized, unsubscribe := resizes()
 	defer unsubscribe()
-	ticker := time.NewTicker(o.interval)
-	defer ticker.Stop()
+	ticks := time.Tick(o.interval)
 	looks := make(chan topLook)
 	look := func() {
 		looking.Go(func() {
@@ -130,7 +128,7 @@ func drawTop(ctx context.Context, con *console.Console, poll func(context.Contex
 			return nil // who watches has seen enough
 		case l = <-looks:
 			n, under = n+1, false
-		case <-ticker.C:
+		case <-ticks:
 			due = true
 		case text := <-keys:
 			v.keys(text)
