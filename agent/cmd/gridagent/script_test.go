@@ -109,7 +109,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:         "testdata/script",
 		WorkdirRoot: shortDir(t),
-		Cmds:        map[string]func(*testscript.TestScript, bool, []string){"await": await},
+		Cmds:        map[string]func(*testscript.TestScript, bool, []string){"await": awaitSocket},
 		Condition: func(name string) (bool, error) {
 			if name != "root" {
 				return false, fmt.Errorf("unknown condition %q", name)
@@ -144,8 +144,8 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-// await waits until somebody listens on the socket of a state folder: await joined.
-func await(ts *testscript.TestScript, _ bool, args []string) {
+// awaitSocket waits until somebody listens on the socket of a state folder: await joined.
+func awaitSocket(ts *testscript.TestScript, _ bool, args []string) {
 	path := local.DefaultPath(ts.MkAbs(args[0]))
 	deadline := time.After(20 * time.Second)
 	ticker := time.NewTicker(10 * time.Millisecond)

@@ -57,7 +57,7 @@ func TestStoreOnlyScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:         "testdata/storeonly",
 		WorkdirRoot: shortDir(t),
-		Cmds:        map[string]func(*testscript.TestScript, bool, []string){"await": await},
+		Cmds:        map[string]func(*testscript.TestScript, bool, []string){"await": awaitSocket},
 		Setup: func(env *testscript.Env) error {
 			return errors.Join(join(env.WorkDir, peer.AlwaysOn), join(env.WorkDir, peer.Office),
 				mint(filepath.Join(env.WorkDir, "office.token"), identity.Grant{Role: peer.Agent, Class: peer.Office}),

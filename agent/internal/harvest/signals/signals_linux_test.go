@@ -249,8 +249,8 @@ func TestLoginOf(t *testing.T) {
 	}
 }
 
-// await waits for a change after which f holds.
-func await(t *testing.T, w *Watcher, what string, f func(Observation) bool) {
+// awaitObservation waits for a change after which f holds.
+func awaitObservation(t *testing.T, w *Watcher, what string, f func(Observation) bool) {
 	t.Helper()
 	deadline := time.After(20 * time.Second)
 	for !f(w.Observe(time.Now())) {
@@ -275,23 +275,23 @@ func TestLogindTellsByEvents(t *testing.T) {
 	one := func(f func(Session) bool) func(Observation) bool {
 		return func(o Observation) bool { return len(o.Sessions.Value) == 1 && f(o.Sessions.Value[0]) }
 	}
-	await(t, w, "nobody", func(o Observation) bool { return o.Sessions.Known(time.Now()) && len(o.Sessions.Value) == 0 })
+	awaitObservation(t, w, "nobody", func(o Observation) bool { return o.Sessions.Known(time.Now()) && len(o.Sessions.Value) == 0 })
 	l.Add("3", 1000, map[string]any{"Type": "x11", "Timestamp": uint64(7)})
-	await(t, w, "a login", one(func(s Session) bool { return s.ID == "3" && s.User == "1000" && s.Input.IsZero() }))
+	awaitObservation(t, w, "a login", one(func(s Session) bool { return s.ID == "3" && s.User == "1000" && s.Input.IsZero() }))
 	l.Set("3", "LockedHint", true)
-	await(t, w, "a lock", one(func(s Session) bool { return s.Locked }))
+	awaitObservation(t, w, "a lock", one(func(s Session) bool { return s.Locked }))
 	l.Set("3", "LockedHint", false)
-	await(t, w, "an unlock", one(func(s Session) bool { return !s.Locked }))
+	awaitObservation(t, w, "an unlock", one(func(s Session) bool { return !s.Locked }))
 	l.Set("3", "State", "closing")
-	await(t, w, "what is left of a session", one(func(s Session) bool { return s.Kind == Remote && s.Input.Equal(time.UnixMicro(7)) }))
+	awaitObservation(t, w, "what is left of a session", one(func(s Session) bool { return s.Kind == Remote && s.Input.Equal(time.UnixMicro(7)) }))
 	l.Remove("3")
-	await(t, w, "a logout", func(o Observation) bool { return o.Sessions.Known(time.Now()) && len(o.Sessions.Value) == 0 })
+	awaitObservation(t, w, "a logout", func(o Observation) bool { return o.Sessions.Known(time.Now()) && len(o.Sessions.Value) == 0 })
 	if err := l.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	l = signalstest.NewLogind(t, bus)
 	l.Add("4", 1000, map[string]any{"Type": "x11"})
-	await(t, w, "the next logind's session", one(func(s Session) bool { return s.ID == "4" }))
+	awaitObservation(t, w, "the next logind's session", one(func(s Session) bool { return s.ID == "4" }))
 }
 
 func TestWatcherStops(t *testing.T) {
@@ -378,7 +378,7 @@ func TestKeysInTerminalAreSeen(t *testing.T) {
 	w := New(Options{Root: root, Bus: bus, Log: quiet()})
 	w.Start()
 	defer w.Stop()
-	await(t, w, "a terminal at rest", func(o Observation) bool {
+	awaitObservation(t, w, "a terminal at rest", func(o Observation) bool {
 		return len(o.Sessions.Value) == 1 && o.Sessions.Value[0].Input.Equal(before)
 	})
 	at := time.Now()

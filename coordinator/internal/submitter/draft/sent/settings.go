@@ -75,13 +75,17 @@ func FindPassword(name string, language calls.Language, r io.Reader) (line int, 
 		limit = maxScriptBytes
 	}
 	content, err := io.ReadAll(io.LimitReader(r, limit))
-	return passwordLine(name, language, content), err
+	text := textfile.Decode(content)
+	if line = passwordLine(name, language, text); line == 0 && !bytes.HasSuffix(content, text) {
+		// A program may have appended plain bytes to UTF-16. They are garbled in the text, but other machines can read them.
+		line = passwordLine(name, language, bytes.ReplaceAll(content, []byte{0}, nil))
+	}
+	return line, err
 }
 
 // passwordLine has the names of MayHoldCredentials, and also knows the syntax of settings files and of string constants in other
 // languages. A text file of an unknown kind, such as an editor's backup, counts as a settings file.
 func passwordLine(name string, language calls.Language, content []byte) (number int) {
-	content = textfile.Decode(content)
 	text := string(content)
 	language = cmp.Or(calls.LanguageOfFile(name, text), language)
 	if language == "" && strings.Contains(text, "\x00") {
