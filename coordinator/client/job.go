@@ -8,7 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -93,7 +93,7 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 func (j *Job) hooks() deliver.Hooks {
 	adviser := &draft.Adviser{Form: draft.FileForm}
 	adviser.Group = j.job.Manifest().Group.NameOrEmpty()
-	return deliver.Hooks{Notify: j.client.notify, Written: results.UserWritten(), Adviser: adviser}
+	return deliver.Hooks{Notify: j.client.notify, Written: provenance.UserStore(), Adviser: adviser}
 }
 
 // conclude reports the notes of a delivery, and returns its error with the hints of any risks.

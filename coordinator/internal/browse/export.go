@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -28,7 +29,7 @@ type Destination func(partial bool) io.Writer
 
 // Table writes the same CSV as gridctl results --table.
 func (r *Reader) Table(ctx context.Context, id jobs.JobID, to Destination) error {
-	return r.withOutput(ctx, id, func(o output) error { return results.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
+	return r.withOutput(ctx, id, func(o output) error { return table.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
 }
 
 // DoubtfulHeaderError means that the first line of a unit's output looks like data. Header is that line, and is untrusted.
@@ -48,26 +49,26 @@ func (r *Reader) Rows(ctx context.Context, id jobs.JobID, trustHeader bool, to D
 type output struct {
 	rows       *results.Rows
 	parameters results.Parameters
-	spool      *results.Spool
+	spool      *table.Spool
 	partial    bool
 }
 
 func (o output) writeRows(id jobs.JobID, trustHeader bool, to Destination) (err error) {
 	if !trustHeader {
-		var changes results.Changes
-		if changes, err = results.WriteRowsCSV(io.Discard, o.rows, o.parameters, o.spool); err == nil && changes.DoubtfulHeader != "" {
+		var changes table.Changes
+		if changes, err = table.WriteRowsCSV(io.Discard, o.rows, o.parameters, o.spool); err == nil && changes.DoubtfulHeader != "" {
 			return DoubtfulHeaderError{changes.DoubtfulHeader}
 		}
 	}
 	if err == nil {
 		// Unlike the table, the joined rows have no column that shows a failed unit.
 		partial := o.partial || o.rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted })
-		_, err = results.WriteRowsCSV(to(partial), o.rows, o.parameters, o.spool)
+		_, err = table.WriteRowsCSV(to(partial), o.rows, o.parameters, o.spool)
 	}
 	if jobs.KindOf(err) != jobs.Invalid {
 		return err
 	}
-	if cause, ok := errors.AsType[results.JoinError](err); ok {
+	if cause, ok := errors.AsType[table.JoinError](err); ok {
 		err = cause
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the rows cannot be joined: %w", err),
@@ -85,7 +86,7 @@ func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, write func(outpu
 		if err != nil {
 			return err
 		}
-		spool, err := results.NewSpool(s.job.Units(), "")
+		spool, err := table.NewSpool(s.job.Units(), "")
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
@@ -80,7 +81,7 @@ func (j *savedJob) deliver(o deliver.Options) (report *deliver.Report, err error
 	j.notices, j.followed = nil, map[uint64]jobs.Digest{}
 	asSubmitter(j.g, j.Job, func(c *gridclient.Client, job records.Job) error {
 		report, err = deliver.Run(j.g.T.Context(), deliver.Grid{Job: whole(c, job)}, o, deliver.Hooks{
-			Written: results.UserWritten(), Backups: &undo.Backups{}, // Backups give no notice here.
+			Written: provenance.UserStore(), Backups: &undo.Backups{}, // Backups give no notice here.
 			Notify: func(n notice.Notice) { j.notices = append(j.notices, n.Text) },
 			OnUnit: func(unit uint64, _ results.Parameters, r *results.Result) error {
 				j.followed[unit] = r.Digest

@@ -11,6 +11,7 @@
 // sent and unsent describe the files that it has and lacks, and offer adds the rest of its folder, after a question through keyboard.
 // risk matches the reasons to stop a command with those that the user has accepted.
 // local runs it on this machine, results stores its results, reuse caches them, and verify plans and judges checks.
+// Below results, table joins the units' output, userfolder copies their files, and provenance records what those two have written.
 // flush puts results on disk before the grid may delete its copy. undo replaces the user's files, and keeps their old contents.
 // warnings words the warnings about results for every caller.
 // winpath recognises Windows paths, and releasedir signs and reads agent releases.

@@ -35,6 +35,9 @@ func TestImportRules(t *testing.T) {
 	for _, name := range commandPackages(t) {
 		rules["ctl/"+name] = rules["ctl"]
 	}
+	for _, name := range []string{"table", "userfolder", "provenance"} {
+		rules["results/"+name] = rules["results"]
+	}
 	for dir, forbidden := range rules {
 		for _, path := range importDir(t, dir).Imports {
 			if name, _, _ := strings.Cut(strings.TrimPrefix(path, prefix), "/"); slices.Contains(forbidden, name) || slices.Contains(forbidden, path) {

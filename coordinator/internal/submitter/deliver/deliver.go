@@ -15,6 +15,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs"
@@ -55,7 +57,7 @@ type Hooks struct {
 	// Backups saves the user's files before they are replaced. By default, it reports their folder to Notify.
 	Backups *undo.Backups
 	// Written remembers which files gridctl has written. The zero value remembers none.
-	Written results.Written
+	Written provenance.Store
 	// Adviser words the remedies for the files that units lacked. Without it, no missing file is found. Review is that of
 	// a job.yaml that was just read. Without it, the job's review comes from Written.
 	Adviser *draft.Adviser
@@ -119,7 +121,7 @@ func (r *Report) IsFinal(err error) bool {
 }
 
 // Inspect looks at the user's files for Plan. label may be zero if the job is not known yet.
-func Inspect(o Options, label results.Job, written results.Written) Destination {
+func Inspect(o Options, label results.Job, written provenance.Store) Destination {
 	at := Destination{HoldsJob: results.Holds(o.Dir, label.ID)}
 	at.DirProtected = !at.HoldsJob && o.Protection.CoversResults(o.Dir)
 	if _, err := os.Lstat(o.Table); err == nil {
@@ -133,16 +135,16 @@ func Inspect(o Options, label results.Job, written results.Written) Destination 
 
 // CheckDestination reports, before any unit runs, what would keep the results from their table. With newJob it also checks that
 // Dir can take the results of a job that is not submitted yet.
-func CheckDestination(o Options, written results.Written, newJob bool) error {
+func CheckDestination(o Options, written provenance.Store, newJob bool) error {
 	if err := cmp.Or(o.Check(), o.checkTable(Description{}, Inspect(o, results.Job{}, written))); err != nil {
 		return err
 	}
 	if o.Table != "" {
-		table, err := results.CreateTable(o.Table)
+		file, err := table.Create(o.Table)
 		if err != nil {
 			return err
 		}
-		if err := table.Close(); err != nil {
+		if err := file.Close(); err != nil {
 			return err
 		}
 	}
@@ -229,7 +231,7 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 
 // withoutFolder is the sequence for a table or the concatenated output alone.
 func (d *delivery) withoutFolder(ctx context.Context) (err error) {
-	spool, err := results.NewSpool(d.description.Label.Units, d.options.From)
+	spool, err := table.NewSpool(d.description.Label.Units, d.options.From)
 	if err != nil {
 		return err
 	}
@@ -254,7 +256,7 @@ func (d *delivery) withoutFolder(ctx context.Context) (err error) {
 		return err
 	}
 	d.Stage = Exporting
-	return d.exportOutput(spool, sink.Parameters, results.CreateTable)
+	return d.exportOutput(spool, sink.Parameters, table.Create)
 }
 
 func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
@@ -334,7 +336,7 @@ func (d *delivery) replace(_ context.Context, folder *results.Folder) error {
 	if d.Stage = Replacing; !d.Staged || !d.Complete() {
 		return nil
 	}
-	if Inspect(d.options, d.description.Label, results.Written{}).DirProtected { // Another job may have arrived during the wait.
+	if Inspect(d.options, d.description.Label, provenance.Store{}).DirProtected { // Another job may have arrived during the wait.
 		return ProtectedError(d.options.Dir)
 	}
 	if err := folder.ReplaceParent(); err != nil {

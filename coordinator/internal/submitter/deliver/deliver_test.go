@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -35,7 +36,7 @@ type project struct {
 func inProject(t *testing.T, test func(*project)) {
 	t.Helper()
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
-		p := &project{Grid: g, dir: g.T.TempDir(), hooks: deliver.Hooks{Written: results.Written{Dir: g.T.TempDir()}}}
+		p := &project{Grid: g, dir: g.T.TempDir(), hooks: deliver.Hooks{Written: provenance.Store{Dir: g.T.TempDir()}}}
 		var err error
 		p.client, err = g.User.Connect()
 		p.must(err)

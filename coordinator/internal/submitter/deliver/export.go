@@ -14,6 +14,9 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/coordinator/internal/submitter/results/table"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
@@ -23,9 +26,9 @@ import (
 type Exported struct {
 	// TableChanges is set if the table was written. TableKept is set if it was not, because it would have replaced a file with
 	// results that are not complete.
-	TableChanges *results.Changes
+	TableChanges *table.Changes
 	TableKept    bool
-	Collected    *results.Collected // nil if no collection was made
+	Collected    *userfolder.Collected // nil if no collection was made
 }
 
 // ErrWithheld means that some files of the units were not collected, and that nothing else has failed; see Exported.Collected.
@@ -74,7 +77,7 @@ func (d *delivery) replay(folder *results.Folder, to io.Writer) error {
 
 func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) error {
 	o := &d.options
-	options := results.CollectOptions{
+	options := userfolder.Options{
 		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
 		Submitted:  d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
 		Protection: o.Protection, Temporary: o.Temporary, Except: o.uncollected(),
@@ -91,7 +94,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 		options.Flush = d.hooks.Flush.Files
 	}
 	options.Outputs = map[string]jobs.Digest{}
-	collected, err := folder.Collect(o.Collect, options)
+	collected, err := userfolder.Collect(folder, o.Collect, options)
 	d.Collected = &collected
 	d.recordOutputs(o.Collect, options.Outputs)
 	return err
@@ -121,7 +124,7 @@ type inputKey struct {
 	content jobs.Digest // may be zero for a whole path
 }
 
-// inputMatcher returns a results.CollectOptions.IsInput. The job's folder may not be known here, so a file is an input if it has an
+// inputMatcher returns a userfolder.Options.IsInput. The job's folder may not be known here, so a file is an input if it has an
 // input's content, and its absolute path ends with that input's. A match by path alone, or by base name and content, is uncertain.
 func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (isInput, certain bool) {
 	load := sync.OnceValues(func() (map[inputKey]bool, error) {
@@ -148,7 +151,7 @@ func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (
 }
 
 func (d *delivery) exportOutputOf(folder *results.Folder) (err error) {
-	spool, err := results.NewSpool(d.Rows.Len(), d.options.From)
+	spool, err := table.NewSpool(d.Rows.Len(), d.options.From)
 	if err != nil {
 		return err
 	}
@@ -156,14 +159,14 @@ func (d *delivery) exportOutputOf(folder *results.Folder) (err error) {
 	if err := spool.PutFolder(folder); err != nil {
 		return err
 	}
-	return d.exportOutput(spool, folder.Parameters, folder.CreateTable)
+	return d.exportOutput(spool, folder.Parameters, func(name string) (*table.File, error) { return table.CreateFrom(folder, name) })
 }
 
 // tableCreator starts a table file.
-type tableCreator func(name string) (*results.Table, error)
+type tableCreator func(name string) (*table.File, error)
 
 // exportOutput writes the table and the concatenated output.
-func (d *delivery) exportOutput(spool *results.Spool, parameters func() (results.Parameters, error), create tableCreator) error {
+func (d *delivery) exportOutput(spool *table.Spool, parameters func() (results.Parameters, error), create tableCreator) error {
 	if d.options.Table != "" {
 		p, err := parameters()
 		if err == nil {
@@ -182,7 +185,7 @@ func (d *delivery) exportOutput(spool *results.Spool, parameters func() (results
 	return nil
 }
 
-func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create tableCreator) (err error) {
+func (d *delivery) writeTable(spool *table.Spool, p results.Parameters, create tableCreator) (err error) {
 	o, complete := &d.options, d.Complete()
 	// The user may have created or edited the file during the wait.
 	steps, err := Plan(*o, d.description, Inspect(*o, d.description.Label, d.hooks.Written))
@@ -192,24 +195,24 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create
 	if d.TableKept = !complete && !steps.TableIfIncomplete || d.Undelivered != nil && !steps.TableIfUndelivered; d.TableKept {
 		return nil
 	}
-	table, err := create(o.Table)
+	file, err := create(o.Table)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, table.Close()) }()
-	table.Backups, table.Check = d.hooks.Backups, d.checkTableChanges
-	table.OnComplete = func(content jobs.Digest) {
-		record := results.TableRecord{Job: d.description.Label.ID, Complete: complete}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	file.Backups, file.Check = d.hooks.Backups, d.checkTableChanges
+	file.OnComplete = func(content jobs.Digest) {
+		record := provenance.TableRecord{Job: d.description.Label.ID, Complete: complete}
 		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
 			d.hooks.Notify(notice.Warningf("the next command that writes %s will need --replace: %v", o.Table, err))
 		}
 		d.recordOutputs(filepath.Dir(o.Table), map[string]jobs.Digest{filepath.Base(o.Table): content})
 	}
-	var changes results.Changes
+	var changes table.Changes
 	if o.Rows {
-		changes, err = table.WriteRows(d.Rows, p, spool, o.Columns)
+		changes, err = file.WriteRows(d.Rows, p, spool, o.Columns)
 	} else {
-		changes, err = table.Write(d.Rows, p, spool)
+		changes, err = file.Write(d.Rows, p, spool)
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -106,7 +107,7 @@ func (r *reviewer) addSaved(sink *collect.Folder) error {
 	if err != nil {
 		return err
 	}
-	names, err := folder.FileNames()
+	names, err := userfolder.FileNames(folder)
 	r.review.Add(names)
 	for row := range folder.Rows().All() {
 		stderr, err := folder.Stderr(row.Unit)

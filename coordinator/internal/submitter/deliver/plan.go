@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -86,7 +87,7 @@ type Destination struct {
 	// DirProtected is set if Options.Protection covers another job's results in Dir, and TableProtected if it covers the table.
 	DirProtected, TableProtected bool
 	// Table is set if gridctl has written the existing table, and nothing has changed it since.
-	Table *results.TableRecord
+	Table *provenance.TableRecord
 }
 
 func (at Destination) hasTableOf(d Description) bool {

@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 )
 
@@ -22,7 +23,7 @@ func eachCase(visit func(Options, Description, Destination)) {
 		d, at := Description{Live: next(), Own: next(), Verifies: next()}, Destination{HoldsJob: next(), TableExists: next()}
 		d.Sealed = next() && !d.Live
 		if next() && at.TableExists {
-			at.Table = &results.TableRecord{}
+			at.Table = &provenance.TableRecord{}
 		}
 		for o.Seal = SealNever; o.Seal <= SealNow; o.Seal++ {
 			visit(o, d, at)
@@ -72,14 +73,14 @@ func TestPlanKeepsItsPromises(t *testing.T) {
 func TestPlanForIncompleteTables(t *testing.T) {
 	own, other := jobs.Digest{1}, jobs.Digest{2}
 	for _, test := range []struct {
-		table   results.TableRecord
+		table   provenance.TableRecord
 		partial bool
 		want    bool
 	}{
-		{results.TableRecord{Job: own}, false, true},
-		{results.TableRecord{Job: own, Complete: true}, true, false},
-		{results.TableRecord{Job: other, Complete: true}, false, false},
-		{results.TableRecord{Job: other, Complete: true}, true, true},
+		{provenance.TableRecord{Job: own}, false, true},
+		{provenance.TableRecord{Job: own, Complete: true}, true, false},
+		{provenance.TableRecord{Job: other, Complete: true}, false, false},
+		{provenance.TableRecord{Job: other, Complete: true}, true, true},
 	} {
 		o := Options{Partial: test.partial, Exports: Exports{Table: "t.csv"}}
 		s, err := Plan(o, Description{Label: results.Job{ID: own}}, Destination{TableExists: true, Table: &test.table})
@@ -99,7 +100,7 @@ func TestPlanForAPartialJob(t *testing.T) {
 }
 
 func TestPlanForFilesThatAppearedMeanwhile(t *testing.T) {
-	own, other := &results.TableRecord{Job: jobs.Digest{1}}, &results.TableRecord{Job: jobs.Digest{2}}
+	own, other := &provenance.TableRecord{Job: jobs.Digest{1}}, &provenance.TableRecord{Job: jobs.Digest{2}}
 	for name, test := range map[string]struct {
 		at               Destination
 		replace, refused bool

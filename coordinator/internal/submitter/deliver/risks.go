@@ -9,6 +9,8 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/table"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/warnings"
 	"idlegrid/jobs/ledger"
@@ -115,7 +117,7 @@ func (d *delivery) repeatedFiles(folder *results.Folder) (risks []notice.Notice,
 	if d.options.Collect == "" {
 		return nil, nil
 	}
-	names, err := folder.Repeated(d.options.uncollected())
+	names, err := userfolder.Repeated(folder, d.options.uncollected())
 	for _, name := range names {
 		risks = append(risks, notice.RepeatedFile.About(name).Newf("several units wrote the same contents to %.200q, and only one copy would count", name).
 			WithHint("if units append to a file, print the data instead, or give each unit a file of its own"))
@@ -155,8 +157,8 @@ func (d *delivery) previewTable(_ context.Context, folder *results.Folder) error
 	return nil
 }
 
-// checkTableChanges is results.Table.Check.
-func (d *delivery) checkTableChanges(c results.Changes) error {
+// checkTableChanges is table.File.Check.
+func (d *delivery) checkTableChanges(c table.Changes) error {
 	var found []notice.Notice
 	if c.DoubtfulHeader != "" {
 		found = append(found, notice.TableHeader.Newf("the first line of the units' output would be the header, but it looks like data: %.80q", c.DoubtfulHeader).

@@ -7,7 +7,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs/manifest"
 )
 
@@ -29,7 +29,7 @@ func reviewCombine(s *jobfile.Spec, review *unsent.Review, j *unsent.Job) {
 func sentOutput(s *jobfile.Spec, marks []string, scripts []unsent.Script) string {
 	outputs := unsent.CombinedFiles(append(slices.Clone(scripts), unsent.Script{Text: manifest.JoinWords(s.Job.Combine.Args)}))
 	outputs = append(outputs, slices.DeleteFunc(slices.Clone(s.Job.Outputs), func(entry string) bool { return path.Ext(entry) == "" || entry == "." })...)
-	delivered := results.UserWritten().Outputs(s.Dir)
+	delivered := provenance.UserStore().Outputs(s.Dir)
 	for _, name := range s.Inputs {
 		if matchesAnyEntry(outputs, name) || slices.ContainsFunc(delivered.Of(name).Marks, func(mark string) bool { return slices.Contains(marks, mark) }) {
 			return name

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs/notice"
 )
 
@@ -52,7 +52,7 @@ func TestMarksTellTheStepsOfAPipelineApart(t *testing.T) {
 		{"units: 1\ncommand: sh -c '. ./env.sh; sh one.sh'", "units: 1\ncommand: sh -c '. ./env.sh; sh two.sh'", false},
 		{"units: {lines: one.txt}\ncommand: sh -c ${line}", "units: {lines: two.txt}\ncommand: sh -c ${line}", false},
 	} {
-		delivered := results.Delivery{Effect: folders.Created, Marks: marks(c.first)}
+		delivered := provenance.Delivery{Effect: folders.Created, Marks: marks(c.first)}
 		if isSame := delivered.For(marks(c.second)) == folders.Created; isSame != c.isSame {
 			t.Errorf("%+v", c)
 		}

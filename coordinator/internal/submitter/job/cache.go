@@ -8,7 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
@@ -61,7 +61,7 @@ func Select(ctx context.Context, client *gridclient.Client, build *upload.Build,
 
 // ProjectOf returns the value of SelectOptions.Project for a draft and its build.
 func ProjectOf(d *draft.Draft, build *upload.Build) *reuse.Project {
-	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: results.UserWritten()}
+	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: provenance.UserStore()}
 	for _, e := range d.Entries {
 		if e.Kind == unsent.Folder && e.Origin == jobfile.Named {
 			project.NamedFolders = append(project.NamedFolders, e.Path)

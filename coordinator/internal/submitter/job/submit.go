@@ -9,7 +9,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -151,7 +151,7 @@ func (s *submission) upload(ctx context.Context, changed *upload.Build, review *
 		o.Notify(notice.Warningf("%s", warning))
 	}
 	if review != nil { // It is saved first, because the process may be killed at any moment of the upload.
-		if err := results.UserWritten().SaveReview(jobs.Digest(final.ID()), review); err != nil {
+		if err := provenance.UserStore().SaveReview(jobs.Digest(final.ID()), review); err != nil {
 			o.Notify(notice.Infof("%v", err))
 		}
 	}

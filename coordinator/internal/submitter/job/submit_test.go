@@ -14,7 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -106,7 +106,7 @@ func TestSubmitSavesTheReviewBeforeTheUpload(t *testing.T) {
 		_, err = job.Submit(g.T.Context(), connect(g), file, job.SubmitOptions{
 			Notify: notice.AsText(nil),
 			Upload: func(id jobs.JobID, _ *manifest.Manifest, upload func() error) error {
-				results.UserWritten().LoadReview(jobs.Digest(id), &saved)
+				provenance.UserStore().LoadReview(jobs.Digest(id), &saved)
 				return upload()
 			},
 		})

@@ -16,7 +16,7 @@ func TestArchiveEqualsFolder(t *testing.T) {
 	result := success()
 	result.Outcome.Files = append(result.Outcome.Files, record.File{Path: "Z.TXT"}, record.File{Path: "c:/nul", Data: []byte("renamed")})
 	folder := open(t, t.TempDir(), squares)
-	folder.system = "windows"
+	folder.System = "windows"
 	put(t, folder, 7, result)
 
 	var zipped bytes.Buffer

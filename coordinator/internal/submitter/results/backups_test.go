@@ -1,7 +1,6 @@
 package results
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/record"
 )
 
 // TestMain keeps the backups out of the user's cache.
@@ -39,16 +37,6 @@ func expectBackups(t *testing.T, b *undo.Backups, files int, want map[string]str
 	if saved != files {
 		t.Errorf("%d files were saved, want %d", saved, files)
 	}
-}
-
-func TestCollectSavesWhatItReplacesOrRemoves(t *testing.T) {
-	c := newCollector(t)
-	t.Chdir(c.target)
-	c.options.Replace = true
-	c.write("mine", "0")
-	c.collect(Collected{Files: 5}, "mine=1 new=1 delivered=1 same=1 d/stale=1")
-	c.collect(Collected{Files: 4, Removed: 1}, "mine=1 new=1 delivered=2 same=1")
-	expectBackups(t, c.f.job.Backups, 3, map[string]string{"mine": "0", "delivered": "1", "d/stale": "1"})
 }
 
 func TestOnlyChangedResultsAreSaved(t *testing.T) {
@@ -98,27 +86,33 @@ func TestNotesInAStagingFolderAreSaved(t *testing.T) {
 	expectBackups(t, staged.job.Backups, 1, map[string]string{"staging/notes.txt": "checked"})
 }
 
-func BenchmarkReplace(b *testing.B) {
-	const files = 10_000
-	f, err := Open(b.TempDir(), Job{Name: "replace", Units: 1})
-	if err != nil {
-		b.Fatal(err)
+func TestReplaceKeepsOldResultsUntilTheEnd(t *testing.T) {
+	dir, next := t.TempDir(), Job{ID: jobs.DigestOf([]byte("next")), Name: "next", Units: 1}
+	old := open(t, dir, squares)
+	putFiles(t, old, "old", "older")
+	closeNow(t, old)
+	if err := os.WriteFile(filepath.Join(dir, "notes"), []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	defer f.Close()
-	target := b.TempDir()
-	for round := range b.N + 1 {
-		r := Result{Status: ledger.Accepted}
-		for i := range files {
-			r.Outcome.Files = append(r.Outcome.Files, record.File{Path: fmt.Sprint(i), Data: fmt.Appendf(nil, "%1000d", round)})
-		}
-		b.StopTimer()
-		if err := f.Put(0, &r); err != nil {
-			b.Fatal(err)
-		} else if round > 0 {
-			b.StartTimer()
-		}
-		if _, err := f.Collect(target, CollectOptions{Replace: true}); err != nil {
-			b.Fatal(err)
-		}
+	staging, err := Staging(dir, jobs.JobID(next.ID))
+	if err != nil || Replaceable(dir) != nil || Free(dir) == nil {
+		t.Fatal(err, Replaceable(dir), Free(dir))
+	}
+	f := open(t, staging, next)
+	putFiles(t, f, "a")
+	if err := f.Save(); err != nil || !Holds(dir, squares.ID) || contentOf(dir, "units/000000/out/old") != "new" {
+		t.Fatal("the old results are gone", err)
+	}
+	if err := f.ReplaceParent(); err != nil {
+		t.Fatal(err)
+	}
+	if _, whole := f.Verified(0); !whole || f.Dir() != dir || !Holds(dir, next.ID) || contentOf(dir, "notes") != "mine" {
+		t.Error("the folder does not have the new results and the notes")
+	}
+	if _, err := os.Stat(staging); err == nil || contentOf(dir, "units/000001/out/older") != "missing" {
+		t.Error("the staging folder or an old unit is left")
+	}
+	if again, err := Staging(dir, jobs.JobID(next.ID)); again != dir || err != nil {
+		t.Errorf("the next download goes to %s, %v", again, err)
 	}
 }

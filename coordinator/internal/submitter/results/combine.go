@@ -2,9 +2,7 @@ package results
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 
@@ -91,7 +89,7 @@ func (f *Folder) CombinedFile(name string) string {
 // inputs returns what a combine program sees. Only a virtual file system can restore the names of renamed files.
 func (f *Folder) inputs(restoreNames bool) ([]executor.File, error) {
 	originals := renames{}
-	var found []foundFile
+	var found []File
 	for row := range f.Rows().All() {
 		if row.Digest.IsZero() {
 			continue // What lies there may be what a revoked agent made of the unit.
@@ -121,16 +119,8 @@ func (f *Folder) inputs(restoreNames bool) ([]executor.File, error) {
 	files := make([]executor.File, len(found))
 	for i, file := range found {
 		files[i] = executor.File{
-			Path: originals.apply(file.path), Source: filepath.Join(f.dir, filepath.FromSlash(file.path)), Size: file.size,
+			Path: originals.apply(file.Path), Source: filepath.Join(f.dir, filepath.FromSlash(file.Path)), Size: file.Size,
 		}
 	}
 	return files, nil
-}
-
-// ignoreMissing drops the error that says that something is not there.
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

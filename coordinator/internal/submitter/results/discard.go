@@ -15,7 +15,7 @@ import (
 func SaveChanges(dir string, backups *undo.Backups) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	}
 	defer root.Close() // It is only read.
 	return (&Folder{root: root, dir: dir, job: Job{Backups: backups}}).saveChanges(".")
@@ -33,7 +33,7 @@ func (f *Folder) discard(name string) error {
 func (f *Folder) saveChanges(name string) error {
 	switch {
 	case name == ".", name == unitsFolder:
-		return ignoreMissing(f.eachEntry(name, func(e fs.DirEntry) error { return f.saveChanges(path.Join(name, e.Name())) }))
+		return durable.IgnoreMissing(f.eachEntry(name, func(e fs.DirEntry) error { return f.saveChanges(path.Join(name, e.Name())) }))
 	case name == jobFile, name == indexFile, name == lockFile, durable.IsLeftOver(path.Base(name)), f.isIntact(name):
 		return nil
 	}

@@ -19,11 +19,8 @@
 //   - Only intact results are deleted without a backup; see package undo.
 //   - One program at a time writes to DIR, where its file system has locks.
 //
-// A Spool is the alternative for jobs with many small results: it keeps only the units' standard output, and writes it as
-// one table or stream. An Archive writes the folder's layout as a zip stream.
-//
-// Collect copies the units' files into one folder of the user's. Written records those files and the tables, so that they can be
-// distinguished from the user's own.
+// An Archive writes the folder's layout as a zip stream. The packages below this one export results in other forms: table joins the
+// units' output, userfolder copies their files into one of the user's folders, and provenance records what those two have written.
 //
 // What it does not do: it fetches nothing and decides no unit's status.
 package results

@@ -31,7 +31,7 @@ func (f *Folder) holdsOnlyFailures() bool {
 		hasFailure = hasFailure || e.Status == ledger.Failed.String()
 		return nil
 	})
-	if ignoreMissing(err) != nil {
+	if durable.IgnoreMissing(err) != nil {
 		return false
 	}
 	err = f.eachEntry(unitsFolder, func(e fs.DirEntry) error {
@@ -46,5 +46,5 @@ func (f *Folder) holdsOnlyFailures() bool {
 		hasFailure = true
 		return nil
 	})
-	return hasFailure && ignoreMissing(err) == nil
+	return hasFailure && durable.IgnoreMissing(err) == nil
 }

@@ -76,7 +76,9 @@ type Job struct {
 
 // Folder is an open results folder. Its methods may be called from several goroutines.
 type Folder struct {
-	system     string // the GOOS whose rules for file names apply
+	// System is the GOOS whose rules for file names apply. Open sets it to that of this machine.
+	System string
+
 	root       *os.Root
 	lock       *flock.Flock
 	dir        string
@@ -152,7 +154,7 @@ func lock(dir string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the results folder: %w", err)
 	}
-	f := &Folder{system: runtime.GOOS, root: root, dir: dir, lock: flock.New(filepath.Join(dir, lockFile), flock.SetPermissions(filePerm))}
+	f := &Folder{System: runtime.GOOS, root: root, dir: dir, lock: flock.New(filepath.Join(dir, lockFile), flock.SetPermissions(filePerm))}
 	file, err := root.OpenFile(lockFile, os.O_CREATE|os.O_RDWR, filePerm)
 	if err == nil {
 		err = file.Close()
@@ -343,6 +345,9 @@ func (f *Folder) Replaced() bool { return f.replaced }
 
 // Dir returns the folder's absolute path.
 func (f *Folder) Dir() string { return f.dir }
+
+// Backups returns those of the Job, or new ones if it has none.
+func (f *Folder) Backups() *undo.Backups { return f.job.Backups }
 
 // Close releases the folder. It writes nothing: see Save.
 func (f *Folder) Close() error { return errors.Join(f.lock.Unlock(), f.root.Close()) }

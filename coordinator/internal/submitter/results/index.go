@@ -121,7 +121,7 @@ func (f *Folder) eachIndexEntry(visit func(indexEntry) error) error {
 func writeIndex(to io.Writer, rows *Rows, p Parameters) error {
 	w := bufio.NewWriter(to)
 	for row := range rows.All() {
-		line, err := row.marshal(parametersJSON(p, row.Unit))
+		line, err := row.marshal(ParametersJSON(p, row.Unit))
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", indexFile, err)
 		}

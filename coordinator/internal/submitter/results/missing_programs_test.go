@@ -91,14 +91,6 @@ func TestNoticesCountMissingPrograms(t *testing.T) {
 	if got, err := f.Notices(); !slices.Equal(got.MissingPrograms, want) || err != nil {
 		t.Errorf("the folder has %+v, %v", got, err)
 	}
-	spool, err := NewSpool(squares.Units, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = joined(spool.PutFolder(f), spool.Close())
-	if got := spool.Notices(f.Rows()); !slices.Equal(got.MissingPrograms, want) || err != nil {
-		t.Errorf("the spool has %+v, %v", got, err)
-	}
 }
 
 func FuzzMissingPrograms(f *testing.F) {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // unitFolder returns the folder of a unit, relative to DIR. It is the same however many units there are: a job may get more.
@@ -54,3 +56,14 @@ func windowsName(name string) bool {
 	}
 	return true
 }
+
+// PathKey returns a string that is equal for paths that this system treats as the same.
+func (f *Folder) PathKey(name string) string {
+	if f.System == "windows" || f.System == "darwin" {
+		return strings.ToUpper(norm.NFD.String(name))
+	}
+	return name
+}
+
+// OwnNames returns the files and folders that this package keeps in a results folder.
+func OwnNames() []string { return []string{unitsFolder, combinedFolder, indexFile, jobFile, lockFile} }

@@ -66,16 +66,19 @@ func NoticesOf(unit uint64, status ledger.Status, stderr []byte) (n Notices) {
 
 // Add adds the messages of one unit.
 func (n *Notices) Add(unit uint64, status ledger.Status, stderr []byte) {
-	n.add(unit, status, messagesIn(status, stderr))
+	n.AddMessages(unit, status, MessagesIn(status, stderr))
 }
 
-// unitMessages are one unit's contribution to Notices.
-type unitMessages struct {
-	omission, killed, replaced                      string
+// Messages are one unit's contribution to Notices.
+type Messages struct {
+	Omission string
+
+	killed, replaced                                string
 	restartFiles, missingPrograms, missingRPackages []string
 }
 
-func messagesIn(status ledger.Status, stderr []byte) unitMessages {
+// MessagesIn finds the messages in a unit's standard error.
+func MessagesIn(status ledger.Status, stderr []byte) Messages {
 	omission, killed, _ := strings.Cut(jobs.OmissionIn(tailOf(stderr)), jobs.KilledProcesses)
 	if status == ledger.Failed { // Its failure names the missing file.
 		omission = ""
@@ -84,18 +87,20 @@ func messagesIn(status ledger.Status, stderr []byte) unitMessages {
 	if bytes.Contains(tailOf(stderr), []byte(jobs.CopyLine(jobs.ReplacedRun))) {
 		replaced = jobs.ReplacedRun
 	}
-	return unitMessages{
+	return Messages{
 		strings.TrimSuffix(omission, "; "), killed, replaced, jobs.RestartMessagesIn(tailOf(stderr)), MissingPrograms(stderr), rlibrary.MissingIn(stderr),
 	}
 }
 
-func (m unitMessages) isEmpty() bool {
-	return len(m.omission)+len(m.killed)+len(m.replaced)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
+// IsEmpty reports whether there is no message.
+func (m Messages) IsEmpty() bool {
+	return len(m.Omission)+len(m.killed)+len(m.replaced)+len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
 }
 
-func (n *Notices) add(number uint64, status ledger.Status, m unitMessages) {
+// AddMessages is Add for messages that were extracted earlier.
+func (n *Notices) AddMessages(number uint64, status ledger.Status, m Messages) {
 	unit := Notice{Units: 1, FirstUnit: number, AllFailed: status != ledger.Accepted}
-	n.Omissions.count(unit, m.omission)
+	n.Omissions.count(unit, m.Omission)
 	n.Killed.count(unit, m.killed)
 	n.Replaced.count(unit, m.replaced)
 	n.RestartFiles = countMessages(n.RestartFiles, unit, m.restartFiles, maxRestartNotices)

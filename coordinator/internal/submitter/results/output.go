@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 )
 
@@ -34,7 +35,7 @@ func (f *Folder) readStderr(unit uint64, limit int64) ([]byte, error) {
 	name := path.Join(unitFolder(unit), stderrFile)
 	info, err := f.root.Stat(name)
 	if err != nil || info.Size() == 0 {
-		return nil, ignoreMissing(err)
+		return nil, durable.IgnoreMissing(err)
 	}
 	r, err := f.root.Open(name)
 	if err != nil {
@@ -50,7 +51,7 @@ func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
 	copyFile := func(name string, w io.Writer) error {
 		r, err := f.root.Open(path.Join(unitFolder(unit), name))
 		if err != nil {
-			return ignoreMissing(err)
+			return durable.IgnoreMissing(err)
 		}
 		_, err = io.Copy(w, r)
 		return errors.Join(err, r.Close())

@@ -27,27 +27,6 @@ func TestNotices(t *testing.T) {
 	}
 }
 
-func TestSpoolReadsAResultFile(t *testing.T) {
-	outcome := record.Outcome{Files: []record.File{{Path: "out/a.csv", Data: []byte("first")}, {Path: "out/b[1].txt", Data: []byte("second")}}}
-	for from, want := range map[string]string{
-		"./out/a.csv": "first", "out/*.csv": "first", "out/b[1].txt": "second",
-		"out/*": `--from out/*: unit 0 has both "out/a.csv" and "out/b[1].txt"`,
-		"a.csv": `--from a.csv: unit 0 has no such file, but has "out/a.csv"`,
-	} {
-		spool, err := NewSpool(1, from)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got strings.Builder
-		if err := spool.Put(0, &Result{Outcome: outcome}); err != nil {
-			got.WriteString(err.Error())
-		}
-		if err := joined(spool.Concat(&got, acceptedRows(1)), spool.Close()); got.String() != want || err != nil {
-			t.Errorf("%s: got %s, %v", from, &got, err)
-		}
-	}
-}
-
 func TestCopyOutputLeavesKilledProcessesToTheWarning(t *testing.T) {
 	f, killed := open(t, t.TempDir(), squares), jobs.KilledProcesses+`"sort"`
 	for message, want := range map[string]string{killed: "log\n", "a link; " + killed: "log\n" + jobs.OmissionLine("a link; "+killed)} {

@@ -54,8 +54,8 @@ func (f *Folder) Parameters() (Parameters, error) {
 	return f.parameters, nil
 }
 
-// parametersJSON returns a unit's parameters as an object with its keys in column order, or nil if there are none.
-func parametersJSON(p Parameters, unit uint64) json.RawMessage {
+// ParametersJSON returns a unit's parameters as an object with its keys in column order, or nil if there are none.
+func ParametersJSON(p Parameters, unit uint64) json.RawMessage {
 	if p == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs/record"
 )
 
@@ -49,7 +50,7 @@ func (r renames) write(unit *os.Root) error {
 func (f *Folder) readRenames(unitFolder string) (r renames, err error) {
 	text, err := readFile(f.root, path.Join(unitFolder, renamesFile), maxRenames)
 	if err != nil {
-		return nil, ignoreMissing(err)
+		return nil, durable.IgnoreMissing(err)
 	}
 	err = json.Unmarshal(text, &r)
 	return r, err

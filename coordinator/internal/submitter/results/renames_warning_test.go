@@ -26,7 +26,7 @@ func TestRenameWarning(t *testing.T) {
 			continue
 		}
 		f := open(t, t.TempDir(), squares)
-		f.system = system
+		f.System = system
 		if warning, err := f.RenameWarning(); warning != "" || err != nil {
 			t.Errorf("without files: %q, %v", warning, err)
 		}

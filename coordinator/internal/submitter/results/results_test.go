@@ -415,7 +415,7 @@ func TestNames(t *testing.T) {
 
 func TestRenamedFilesAreKeptAndVerified(t *testing.T) {
 	f := open(t, t.TempDir(), squares)
-	f.system = "windows"
+	f.System = "windows"
 	names := [][2]string{
 		{"12:30.log", "12_30-1.log"},
 		{"12_30.log", "12_30.log"},
@@ -464,5 +464,34 @@ func TestPutInParallel(t *testing.T) {
 		if _, ok := f.Verified(uint64(unit)); !ok || row.Status != ledger.Accepted || row.Unit != uint64(unit) {
 			t.Errorf("unit %d: verified %t, row %+v", unit, ok, row)
 		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writeText(t *testing.T, name, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+	must(t, os.WriteFile(name, []byte(text), 0o600))
+}
+
+func contentOf(name ...string) string {
+	text, err := os.ReadFile(filepath.Join(name...))
+	if err != nil {
+		return "missing"
+	}
+	return string(text)
+}
+
+// putFiles gives each unit one file, whose content is "new".
+func putFiles(t *testing.T, f *Folder, names ...string) {
+	t.Helper()
+	for unit, name := range names {
+		put(t, f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{{Path: name, Data: []byte("new")}}}})
 	}
 }

@@ -1,135 +1,109 @@
 package results
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-	"unicode/utf8"
+	"iter"
+	"sync"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 )
 
-// field is one value in a row of a unit's output.
-type field struct {
-	name, text string
-	json       json.RawMessage // nil if the output is CSV
+// chunkUnits is how many units' rows are allocated together.
+const chunkUnits = 1024
+
+// Rows holds the Row of every unit of a job in about 37 bytes each. A unit is open until its row is set. The methods may be called
+// concurrently.
+type Rows struct {
+	units uint64
+
+	mu      sync.Mutex           // guards everything below
+	chunks  []*rowChunk          // nil until one of its rows is set
+	reasons []rowReason          // each distinct reason once; the first is empty
+	indexOf map[rowReason]uint32 // in reasons
 }
 
-// header is the first line of a CSV output.
-type header struct {
-	written []string // its cells
-	names   []string // distinct and not empty
-	// separator is that of an output whose several columns the user has named.
-	separator rune
+type rowReason struct {
+	text    string
+	failure jobs.Failure
+	absence Absence
 }
 
-func (h header) String() string { return strings.Join(h.written, ",") }
-
-// readRows parses a unit's output as JSON or CSV, and calls visit with each row. If columns are given, the output is CSV that
-// needs no header. Otherwise it returns the header of a CSV output.
-func readRows(output []byte, columns []string, visit func([]field) error) (h header, err error) {
-	if output, err = decodeText(output); err != nil {
-		return h, err
-	}
-	switch text := bytes.TrimSpace(output); {
-	case len(text) == 0:
-		return h, nil
-	case len(columns) > 0:
-		h.separator, err = readNamedRows(output, columns, visit)
-		return h, err
-	case text[0] == '{' || text[0] == '[':
-		return h, readJSONRows(text, visit)
-	}
-	return readCSVRows(output, visit)
+type rowChunk struct {
+	digest [chunkUnits]jobs.Digest
+	reason [chunkUnits]uint32
+	status [chunkUnits]ledger.Status // zero: not set
 }
 
-// decodeText returns UTF-8 text. It follows a byte order mark, because PowerShell writes UTF-16, and refuses other encodings,
-// because the bytes do not tell which one is meant.
-func decodeText(output []byte) ([]byte, error) {
-	if output = bytes.TrimPrefix(output, []byte("\uFEFF")); !utf8.Valid(output) {
-		var err error
-		if output, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), output); err != nil {
-			return nil, fmt.Errorf("cannot be decoded: %w", err)
-		}
-		number := 0
-		for line := range bytes.Lines(output) {
-			if number++; !utf8.Valid(line) {
-				return nil, fmt.Errorf("is not UTF-8 text in line %d: %.60q", number, line)
-			}
-		}
-	}
-	if !bytes.Contains(output, []byte("\n")) { // Excel for Mac ends lines with a carriage return alone.
-		output = bytes.ReplaceAll(output, []byte("\r"), []byte("\n"))
-	}
-	return output, nil
+// NewRows returns the rows of so many open units.
+func NewRows(units uint64) *Rows {
+	return &Rows{units: units, chunks: make([]*rowChunk, units/chunkUnits+1), reasons: []rowReason{{}}, indexOf: map[rowReason]uint32{{}: 0}}
 }
 
-// stringOrNonNumber matches a JSON string, or one of the words that Python writes although JSON lacks them.
-var stringOrNonNumber = regexp.MustCompile(`"(?:\\.|[^"\\])*"|NaN|-?Infinity`)
+// Len returns the number of units.
+func (r *Rows) Len() uint64 { return r.units }
 
-// readJSONRows reads a sequence of objects, or of arrays of objects.
-func readJSONRows(text []byte, visit func([]field) error) error {
-	if bytes.Contains(text, []byte("NaN")) || bytes.Contains(text, []byte("Infinity")) {
-		text = stringOrNonNumber.ReplaceAllFunc(text, func(word []byte) []byte {
-			if word[0] == '"' {
-				return word
-			}
-			return strconv.AppendQuote(nil, string(word))
-		})
+// Set replaces the rows of some units.
+func (r *Rows) Set(rows ...Row) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, row := range rows {
+		why := rowReason{row.Reason, row.Failure, row.Absence}
+		reason, known := r.indexOf[why]
+		if !known {
+			reason = uint32(len(r.reasons))
+			r.reasons, r.indexOf[why] = append(r.reasons, why), reason
+		}
+		if r.chunks[row.Unit/chunkUnits] == nil {
+			r.chunks[row.Unit/chunkUnits] = &rowChunk{}
+		}
+		c, i := r.chunks[row.Unit/chunkUnits], row.Unit%chunkUnits
+		c.status[i], c.reason[i], c.digest[i] = row.Status, reason, row.Digest
 	}
-	for d := json.NewDecoder(bytes.NewReader(text)); ; {
-		var value json.RawMessage
-		if err := d.Decode(&value); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("starts like JSON, but is not: %w", err)
-		}
-		objects := []json.RawMessage{value}
-		if value[0] == '[' {
-			if err := json.Unmarshal(slices.Clone(value), &objects); err != nil {
-				return err
-			}
-		}
-		for _, object := range objects {
-			row, err := fieldsOf(object)
-			if err == nil {
-				err = visit(row)
-			}
-			if err != nil {
-				return err
+}
+
+// Clear makes all units open again.
+func (r *Rows) Clear() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.chunks)
+	r.reasons, r.indexOf = []rowReason{{}}, map[rowReason]uint32{{}: 0}
+}
+
+// At returns the row of a unit.
+func (r *Rows) At(unit uint64) Row {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c, i := r.chunks[unit/chunkUnits], unit%chunkUnits
+	if c == nil || c.status[i] == 0 {
+		return Row{Unit: unit, Status: ledger.Open}
+	}
+	why := r.reasons[c.reason[i]]
+	return Row{Unit: unit, Status: c.status[i], Reason: why.text, Digest: c.digest[i], Failure: why.failure, Absence: why.absence}
+}
+
+// All iterates over the rows in unit order.
+func (r *Rows) All() iter.Seq[Row] {
+	return func(yield func(Row) bool) {
+		for unit := range r.units {
+			if !yield(r.At(unit)) {
+				return
 			}
 		}
 	}
 }
 
-// fieldsOf returns the members of a JSON object in their order. A nested value becomes its JSON text, and null is empty.
-func fieldsOf(object json.RawMessage) (row []field, err error) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if start, err := d.Token(); err != nil || start != json.Delim('{') {
-		return nil, fmt.Errorf("has the JSON value %.40q, but a row must be an object", object)
-	}
-	for d.More() {
-		var value json.RawMessage
-		var compact bytes.Buffer
-		name, err := d.Token()
-		if err := cmp.Or(err, d.Decode(&value), json.Compact(&compact, value)); err != nil {
-			return nil, err
+// Find returns the first row that matches.
+func (r *Rows) Find(match func(Row) bool) (Row, bool) {
+	for row := range r.All() {
+		if match(row) {
+			return row, true
 		}
-		f := field{name: fmt.Sprint(name), json: compact.Bytes()}
-		if value[0] != '"' && value[0] != 'n' {
-			f.text = compact.String()
-		} else if err := json.Unmarshal(value, &f.text); err != nil {
-			return nil, err
-		}
-		row = append(row, f)
 	}
-	return row, nil
+	return Row{}, false
+}
+
+// Any reports whether a row matches.
+func (r *Rows) Any(match func(Row) bool) bool {
+	_, found := r.Find(match)
+	return found
 }

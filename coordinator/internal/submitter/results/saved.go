@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -61,7 +62,7 @@ func (f *Folder) SaveUnfinished() error {
 
 // errorIfUnreadable returns nil if err only means that a file is missing or has the wrong type or content.
 func errorIfUnreadable(name string, err error) error {
-	if code, ok := errors.AsType[syscall.Errno](ignoreMissing(err)); !ok || code == syscall.ENOTDIR || code == syscall.ELOOP {
+	if code, ok := errors.AsType[syscall.Errno](durable.IgnoreMissing(err)); !ok || code == syscall.ENOTDIR || code == syscall.ELOOP {
 		return nil
 	}
 	return fmt.Errorf("cannot read %s: %w; close the programs that use it, and check its permissions", name, err)

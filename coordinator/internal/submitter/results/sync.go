@@ -6,6 +6,7 @@ import (
 	"maps"
 	"sync"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/coordinator/internal/submitter/flush"
 )
 
@@ -60,7 +61,7 @@ func (f *Folder) Sync() error {
 		}
 		info, err := e.Info()
 		if err != nil {
-			return ignoreMissing(err)
+			return durable.IgnoreMissing(err)
 		}
 		if modified, known := fl.flushed[unit]; known && modified == info.ModTime().UnixNano() {
 			return nil
@@ -83,7 +84,7 @@ func (f *Folder) appendFiles(names []string, folder string) ([]string, error) {
 		if err == nil && !e.IsDir() {
 			names = append(names, name)
 		}
-		return ignoreMissing(err)
+		return durable.IgnoreMissing(err)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list the results: %w", err)

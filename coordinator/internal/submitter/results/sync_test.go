@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -63,22 +62,5 @@ func TestSyncFlushesUnitsThatItHasNotSeenOnDisk(t *testing.T) {
 	must(t, f.Sync())
 	for unit, want := range []int{1, 2, 2} {
 		expectFlushes(t, r, f, uint64(unit), want)
-	}
-}
-
-func TestCollectFlushesFilesThatWereThere(t *testing.T) {
-	c := newCollector(t)
-	c.write("same", "new")
-	c.write("other", "old")
-	putFiles(t, c.f, "same", "other", "sub/added")
-	var got []string
-	c.options.Replace = true
-	c.options.Flush = func(_ *os.Root, names []string) error {
-		got = slices.Sorted(slices.Values(names))
-		return os.ErrDeadlineExceeded
-	}
-	_, err := c.f.Collect(c.target, c.options)
-	if !errors.Is(err, os.ErrDeadlineExceeded) || !slices.Equal(got, []string{"other", "same", "sub/added"}) {
-		t.Errorf("flushed %q: %v", got, err)
 	}
 }

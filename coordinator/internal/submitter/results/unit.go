@@ -106,7 +106,7 @@ func (r *Result) describe(unit *uint64, p Parameters) (digest jobs.Digest, meta 
 	}
 	fields := r.meta(unit, digest)
 	if unit != nil {
-		fields.Parameters = parametersJSON(p, *unit)
+		fields.Parameters = ParametersJSON(p, *unit)
 	}
 	meta, err = indentedJSON(metaFile, fields)
 	return digest, meta, err
@@ -205,9 +205,9 @@ func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err er
 		}
 		effects, _ = jobs.CutEffects(stderr)
 	}
-	renamed := chooseNames(o.Files, f.system)
+	renamed := chooseNames(o.Files, f.System)
 	for _, file := range o.Files {
-		perm := filePermissions(slices.Contains(effects.Executable, file.Path))
+		perm := FilePermissions(slices.Contains(effects.Executable, file.Path))
 		file.Path = renamed.apply(file.Path)
 		if err := writeOut(folder, file, perm); err != nil {
 			return err
@@ -244,4 +244,12 @@ func clash(name string, err error) error {
 			"let the program name its files otherwise, or work on another system")
 	}
 	return err
+}
+
+// FilePermissions returns the permissions of a new result file, before the umask.
+func FilePermissions(executable bool) fs.FileMode {
+	if executable {
+		return filePerm | 0o111
+	}
+	return filePerm
 }

@@ -10,6 +10,7 @@ import (
 	"path"
 	"strings"
 
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
@@ -91,8 +92,8 @@ func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, err erro
 	originals := renamed.inverse(outFolder)
 	files, err := list(folder, outFolder)
 	for _, file := range files {
-		original := strings.TrimPrefix(originals.apply(file.path), outFolder+"/")
-		o.Files = append(o.Files, record.StreamFile{Path: original, Content: content(file.path, file.size)})
+		original := strings.TrimPrefix(originals.apply(file.Path), outFolder+"/")
+		o.Files = append(o.Files, record.StreamFile{Path: original, Content: content(file.Path, file.Size)})
 	}
 	if err != nil || o.Check() != nil {
 		return nil, meta, cmp.Or(err, errMismatch)
@@ -121,19 +122,11 @@ func readFile(folder *os.Root, name string, limit int64) ([]byte, error) {
 	return data, errors.Join(err, r.Close())
 }
 
-// foundFile is a regular file, by its path relative to what was listed.
-type foundFile struct {
-	path string
-	size int64
-
-	executable bool
-}
-
 // list returns the files at a path of a folder and below; none where there is no such folder. What is neither file nor folder
-// is an error: this package never made it.
-func list(folder *os.Root, at string) (files []foundFile, err error) {
+// is an error: this package never made it. The paths are relative to folder, and no Unit is set.
+func list(folder *os.Root, at string) (files []File, err error) {
 	if _, err := folder.Lstat(at); err != nil {
-		return nil, ignoreMissing(err)
+		return nil, durable.IgnoreMissing(err)
 	}
 	err = fs.WalkDir(folder.FS(), at, func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -146,7 +139,7 @@ func list(folder *os.Root, at string) (files []foundFile, err error) {
 		if !info.Mode().IsRegular() {
 			return jobs.Errorf(jobs.Corrupt, "%s is neither a file nor a folder", name)
 		}
-		files = append(files, foundFile{path: name, size: info.Size(), executable: isExecutable(info.Mode())})
+		files = append(files, File{Path: name, Size: info.Size(), Executable: IsExecutable(info.Mode())})
 		return nil
 	})
 	return files, err

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/sent"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
@@ -67,7 +67,7 @@ func describeRun(p *plan.Plan) *run {
 // runPaths returns the file of a job's last run, and the file that names the last run of any job with its name in its folder. All
 // one-line jobs have the same name.
 func (s Store) runPaths(dir string, m *manifest.Manifest) (ofJob, ofName string) {
-	name := fmt.Sprintf("%q %q", results.Resolved(dir), m.Name)
+	name := fmt.Sprintf("%q %q", provenance.Resolved(dir), m.Name)
 	pathOf := func(key string) string { return filepath.Join(s.Dir, "runs", jobs.DigestOf([]byte(key)).String()) }
 	return pathOf(fmt.Sprintf("%s %q", name, m.Args)), pathOf(name)
 }

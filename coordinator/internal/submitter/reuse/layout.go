@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/upload"
@@ -25,7 +25,7 @@ type Project struct {
 	Build *upload.Build
 	// NamedFolders are those that the user has listed in the job. A new one always makes the units run again.
 	NamedFolders []string
-	Written      results.Written
+	Written      provenance.Store
 }
 
 // layout is the list of folders that a job's units got. It is part of their keys, because every agent derives the seeds from it. A

@@ -9,6 +9,8 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
@@ -19,13 +21,13 @@ import (
 // history runs one job again and again in a folder.
 type history struct {
 	*project
-	written results.Written
+	written provenance.Store
 	keys    string   // further ones of job.yaml
 	named   []string // see Project.NamedFolders
 }
 
 func newHistory(t *testing.T) *history {
-	return &history{project: newProject(t, 2), written: results.Written{Dir: t.TempDir()}}
+	return &history{project: newProject(t, 2), written: provenance.Store{Dir: t.TempDir()}}
 }
 
 // expect selects the job's units, and saves a result for each that runs.
@@ -60,7 +62,7 @@ func (h *history) deliver(name string) {
 	folder, err := results.Open(h.t.TempDir(), results.Job{Name: "other", Units: 1, Local: true})
 	must(h.t, err)
 	must(h.t, folder.Put(0, &results.Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{{Path: name}}}}))
-	_, err = folder.Collect(h.dir, results.CollectOptions{Written: h.written})
+	_, err = userfolder.Collect(folder, h.dir, userfolder.Options{Written: h.written})
 	must(h.t, err)
 	must(h.t, folder.Close())
 }

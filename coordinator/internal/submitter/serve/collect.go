@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 )
 
@@ -14,8 +14,8 @@ func (h *handle) collect(start header) (collectEvent, error) {
 		return collectEvent{}, err
 	}
 	_, savedBefore := h.server.backups.Saved()
-	o := results.CollectOptions{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]jobs.Digest{}}
-	collected, err := results.CollectTree(h.Path, h.Into, scratch, &h.server.backups, o)
+	o := userfolder.Options{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]jobs.Digest{}}
+	collected, err := userfolder.CollectTree(h.Path, h.Into, scratch, &h.server.backups, o)
 	e := collectEvent{header: start, Withheld: make([]withheldFile, len(collected.Withheld))}
 	if dir, saved := h.server.backups.Saved(); saved > savedBefore {
 		e.Backups = dir

@@ -10,7 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/keyboard"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -85,7 +85,7 @@ func (h *handle) offer(start header) (offerEvent, error) {
 	return e, err
 }
 
-// outputPlace is the folder and the results.Delivery.Scope of some delivered files.
+// outputPlace is the folder and the provenance.Delivery.Scope of some delivered files.
 type outputPlace struct{ dir, scope string }
 
 // rememberOutputs keeps the files that a request collect has delivered. They are recorded once, at exit, because a client may collect
@@ -95,7 +95,7 @@ func (s *server) rememberOutputs(place outputPlace, contents map[string]jobs.Dig
 	defer s.mu.Unlock()
 	if known := s.outputs[place]; known == nil {
 		s.outputs[place] = contents
-	} else if len(known) < results.MaxRecordedOutputs {
+	} else if len(known) < provenance.MaxRecordedOutputs {
 		maps.Copy(known, contents)
 	}
 }
@@ -103,7 +103,7 @@ func (s *server) rememberOutputs(place outputPlace, contents map[string]jobs.Dig
 // recordOutputs may be called only when all handles have ended.
 func (s *server) recordOutputs() {
 	for place, contents := range s.outputs {
-		if err := results.UserWritten().RecordOutputs(place.dir, contents, place.scope); err != nil {
+		if err := provenance.UserStore().RecordOutputs(place.dir, contents, place.scope); err != nil {
 			s.warn(err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 )
 
 func TestOfferRequest(t *testing.T) {
@@ -49,7 +49,7 @@ func TestCollectedFilesCountAsOutputs(t *testing.T) {
 	withLocalSession(t, func(s *session, _ *sleepers) {
 		s.ask(request{Request: requestCollect, Path: folderWith(s.t, "out/new", "kept=theirs"), Into: into, Scope: "s"}, "answer")
 	})
-	outputs := results.UserWritten().Outputs(into)
+	outputs := provenance.UserStore().Outputs(into)
 	if outputs.Of("out/new").Scope != "s" || outputs.Of("out/new").Content.IsZero() || !outputs.Of("kept").Time.IsZero() {
 		t.Errorf("new: %v, kept: %v", outputs.Of("out/new"), outputs.Of("kept"))
 	}

@@ -21,6 +21,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/coordinator/internal/submitter/warnings"
@@ -127,7 +128,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 			hooks.OutputFiles = append(hooks.OutputFiles, file)
 		}
 	}
-	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.Combiner, results.UserWritten()
+	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.Combiner, provenance.UserStore()
 	if hooks.Adviser = d.Adviser; d.Draft != nil {
 		hooks.Review = d.Draft.Review
 	}

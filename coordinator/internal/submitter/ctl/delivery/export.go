@@ -9,6 +9,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/table"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -51,7 +53,7 @@ func (d *delivery) showExports() {
 	}
 }
 
-func showTableChanges(con *console.Console, c results.Changes) {
+func showTableChanges(con *console.Console, c table.Changes) {
 	if c.WithoutRows > 0 {
 		con.Infof("%s gave no row", program.Count(c.WithoutRows, "unit"))
 	}
@@ -66,7 +68,7 @@ func showTableChanges(con *console.Console, c results.Changes) {
 	}
 }
 
-func (d *delivery) showCollected(c results.Collected) {
+func (d *delivery) showCollected(c userfolder.Collected) {
 	dir := d.Options.Collect
 	if c.Removed > 0 {
 		d.con.Infof("removed %s that only the earlier results had from %s", program.Count(c.Removed, "file"), dir)
@@ -101,7 +103,7 @@ func (d *delivery) explainExport(err error) error {
 	replacing := d.Options
 	replacing.Replace = true
 	purpose := "to overwrite the existing files"
-	if slices.ContainsFunc(withheld, func(w results.Withheld) bool { return w.Reason == results.NewModule }) {
+	if slices.ContainsFunc(withheld, func(w userfolder.Withheld) bool { return w.Reason == userfolder.NewModule }) {
 		purpose = "to collect the new modules once you have read them, and to overwrite any existing files"
 	}
 	switch {
@@ -128,5 +130,5 @@ func (d *delivery) printFollowed(unit uint64, p results.Parameters, r *results.R
 		return err
 	}
 	row := results.Row{Unit: unit, Status: r.Status}.WithFailure(r.Failure)
-	return results.WriteJSONLine(d.con.Wrap(d.con.Stdout), row, p, stdout)
+	return table.WriteJSONLine(d.con.Wrap(d.con.Stdout), row, p, stdout)
 }

@@ -15,6 +15,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -52,7 +54,7 @@ func AddRiskFlag(cmd *cobra.Command, names *[]string) {
 
 // Check reports mistakes before any unit runs or is downloaded.
 func (o *Options) Check() error {
-	return cmp.Or(cmdline.CheckTimeout(o.Timeout), deliver.CheckDestination(o.Options, results.UserWritten(), false))
+	return cmp.Or(cmdline.CheckTimeout(o.Timeout), deliver.CheckDestination(o.Options, provenance.UserStore(), false))
 }
 
 // NeedsFolder reports whether the flags make results write a folder even with --table or --concat.
@@ -100,7 +102,7 @@ func TableFlags(cmd *cobra.Command, o *deliver.Exports) {
 	f.StringVar(&o.Table, "table", "", "write the units' output and parameters to `FILE` (.csv or .jsonl)")
 	f.BoolVar(&o.Rows, "rows", false, "with --table: join the CSV or JSON that the units give under one header")
 	f.Func("columns", "with --rows: the `NAMES` of the columns, such as a,b, if the units' CSV has no header", func(text string) (err error) {
-		o.Columns, err = results.ParseColumns(text)
+		o.Columns, err = table.ParseColumns(text)
 		return err
 	})
 	f.StringVar(&o.From, "from", "", "with --table or --concat: read the result file `NAME`, or the one that matches a glob, instead of standard output")

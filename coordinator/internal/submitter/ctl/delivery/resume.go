@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 )
 
@@ -49,7 +50,7 @@ func (d *delivery) awaitsReplace() bool {
 }
 
 func (d *delivery) hasReplaceable() bool {
-	return d.Collected != nil && slices.ContainsFunc(d.Collected.Withheld, func(w results.Withheld) bool { return w.Replaceable })
+	return d.Collected != nil && slices.ContainsFunc(d.Collected.Withheld, func(w userfolder.Withheld) bool { return w.Replaceable })
 }
 
 // continueCommand returns the command that completes a delivery which is not final.

@@ -19,7 +19,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -252,7 +252,7 @@ func forgetAnswers(con *console.Console, login *Login, folder string, all bool) 
 	if all {
 		err = offer.ForgetAll(dir)
 	} else {
-		subject = results.Resolved(folder)
+		subject = provenance.Resolved(folder)
 		found, err = offer.Forget(dir, folder)
 	}
 	switch {

@@ -13,7 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/pending"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -65,7 +65,7 @@ func keep(con *console.Console, login *logins.Login, commandLine []string, cmd *
 		return run()
 	}
 	noJob := jobs.DigestOf([]byte(rand.Text()))
-	startOutput(con, login, undo.Delivery{Job: noJob, Line: NewInvocation(commandLine, "").line, Folder: results.Resolved(".")})
+	startOutput(con, login, undo.Delivery{Job: noJob, Line: NewInvocation(commandLine, "").line, Folder: provenance.Resolved(".")})
 	err := run()
 	if con.Kept.Job == noJob { // Otherwise delivery.End has decided.
 		delivery.KeepOutput(con, err)
@@ -76,7 +76,7 @@ func keep(con *console.Console, login *logins.Login, commandLine []string, cmd *
 // findDelivered returns the login's finished command that resume's arguments mean, or nil. Only its ID selects any other command
 // than the last one of the current folder, or one beside or after which an undelivered command has run there.
 func findDelivered(store pending.Store, l pending.Listing, args []string) *undo.Delivery {
-	here, all := results.Resolved("."), undo.Deliveries()
+	here, all := provenance.Resolved("."), undo.Deliveries()
 	i := slices.IndexFunc(all, func(d undo.Delivery) bool { return len(args) > 0 && gridclient.IsIDPrefix(args[0], jobs.JobID(d.Job)) })
 	if i < 0 {
 		i = slices.IndexFunc(all, func(d undo.Delivery) bool { return d.Folder == here && !d.Superseded })

@@ -23,7 +23,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/upload"
@@ -102,7 +102,7 @@ func (s *submission) run(ctx context.Context) error {
 		return err
 	}
 	if s.results.Dir = cmp.Or(s.results.Dir, deliver.DefaultDir(&loaded.Spec.Job)); s.results.Wait { // Better now than when all of it was computed.
-		if err := deliver.CheckDestination(s.results.Options, results.UserWritten(), true); err != nil {
+		if err := deliver.CheckDestination(s.results.Options, provenance.UserStore(), true); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/draft/folders"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/yamlfile"
 )
@@ -35,7 +35,7 @@ type emptyFolder struct {
 
 // load reads the key folders. The job gets the folders that job.yaml names, and those that package folders selects.
 func (l *folderLoader) load(f yamlfile.Field, others []string) {
-	deliveries, marks := results.UserWritten().Deliveries(l.spec.Dir), sync.OnceValue(l.spec.Marks)
+	deliveries, marks := provenance.UserStore().Deliveries(l.spec.Dir), sync.OnceValue(l.spec.Marks)
 	job := folders.Job{FS: l.dir.FS(), AddsEmptyOnes: true, Others: others}
 	job.DeliveryOf = func(name string) folders.Delivery { return deliveries.Of(name).For(marks()) }
 	for _, item := range l.oneOrMany(f) {

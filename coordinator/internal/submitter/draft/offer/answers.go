@@ -11,7 +11,7 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 )
 
@@ -36,7 +36,7 @@ func AnswersOf(login string) Answers {
 
 // Forget deletes a login's answers for a folder, and reports whether there were any.
 func Forget(login, folder string) (found bool, _ error) {
-	err := os.Remove(filepath.Join(login, answersFolder, recordName(results.Resolved(folder))))
+	err := os.Remove(filepath.Join(login, answersFolder, recordName(provenance.Resolved(folder))))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -64,7 +64,7 @@ type scope struct {
 	Group  string `json:"group"`
 }
 
-// checksum returns the value for results.Delivery.Scope.
+// checksum returns the value for provenance.Delivery.Scope.
 func (s scope) checksum() string {
 	return jobs.DigestOf(fmt.Appendf(nil, "%q %q %q", s.Script, s.Grid, s.Group)).String()
 }

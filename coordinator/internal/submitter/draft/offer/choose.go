@@ -58,7 +58,7 @@ type Choice struct {
 	Unsent []string
 	// Listed has the folders on whose entries the choice depends. It is empty if there is no offer.
 	Listed []string
-	// Scope is the value for results.Delivery.Scope of the job's outputs.
+	// Scope is the value for provenance.Delivery.Scope of the job's outputs.
 	Scope string
 	// IsAgreed is set if a yes covers the whole offer.
 	IsAgreed bool

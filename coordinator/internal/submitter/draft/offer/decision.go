@@ -10,7 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/keyboard"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
@@ -113,7 +113,7 @@ func (c *chooser) gapWithoutFiles() (g gap) {
 // withUnchangedOutputs adds to some sorted paths the files that gridctl has delivered for this script, grid and group.
 func (c *chooser) withUnchangedOutputs(approved []string) []string {
 	paths := slices.Clone(approved)
-	delivered, scopes := results.UserWritten().Outputs(c.Dir), []string{c.scope().checksum(), c.outputScope().checksum()}
+	delivered, scopes := provenance.UserStore().Outputs(c.Dir), []string{c.scope().checksum(), c.outputScope().checksum()}
 	for _, f := range c.filesOutside(approved) {
 		if d := delivered.Of(f.path); slices.Contains(scopes, d.Scope) {
 			if content, err := undo.DigestOf(c.root.Open, f.path); err == nil && content == d.Content { // An unreadable file needs a decision.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 )
 
 // project is a job together with its folder.
@@ -35,7 +35,7 @@ func openProject(j *Job) (*project, error) {
 		return nil, fmt.Errorf("open the job's folder: %w", err)
 	}
 	p := &project{
-		Job: j, root: root, fsys: os.DirFS(j.Dir), resolved: results.Resolved(j.Dir),
+		Job: j, root: root, fsys: os.DirFS(j.Dir), resolved: provenance.Resolved(j.Dir),
 		sent: map[string][]string{}, byContent: map[string]reason{}, linkTargets: map[string]string{},
 	}
 	for _, name := range j.Sent {
@@ -92,7 +92,7 @@ func isHome(dir string) bool {
 		}
 	}
 	return slices.ContainsFunc(homes, func(home string) bool {
-		below, err := filepath.Rel(lookupKey(dir), lookupKey(results.Resolved(home)))
+		below, err := filepath.Rel(lookupKey(dir), lookupKey(provenance.Resolved(home)))
 		return err == nil && filepath.IsLocal(below)
 	})
 }

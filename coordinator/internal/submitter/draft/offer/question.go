@@ -11,7 +11,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/keyboard"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 )
 
 // answerTimeout is the time after which an unanswered question ends the command.
@@ -80,7 +80,7 @@ func (c *chooser) sendQuestion() string {
 }
 
 func (c *chooser) place() string {
-	if c.resolved != results.Resolved(".") {
+	if c.resolved != provenance.Resolved(".") {
 		return "in " + printable(c.Dir)
 	}
 	return "here"

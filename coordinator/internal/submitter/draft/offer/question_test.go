@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/keyboard"
-	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -100,7 +100,7 @@ func (d *desk) expectRefusal(user *person, questions int, text string) {
 func (d *desk) deliver(scope, name string) {
 	d.Helper()
 	put(d, ".", map[string]string{name: "result"})
-	if err := results.UserWritten().RecordOutputs(".", map[string]jobs.Digest{name: jobs.DigestOf([]byte("result"))}, scope); err != nil {
+	if err := provenance.UserStore().RecordOutputs(".", map[string]jobs.Digest{name: jobs.DigestOf([]byte("result"))}, scope); err != nil {
 		d.Fatal(err)
 	}
 }
@@ -297,7 +297,7 @@ func TestANoKeepsTheFilesOfAnEarlierYes(t *testing.T) {
 func TestTheAnswersOfAnEarlierRelease(t *testing.T) {
 	d := newDesk(t)
 	store := func(text string) {
-		put(t, d.options.Answers.dir, map[string]string{recordName(results.Resolved(".")): text})
+		put(t, d.options.Answers.dir, map[string]string{recordName(provenance.Resolved(".")): text})
 	}
 	store(`{"folder": "x", "declined": true, "declined_outputs": true}`)
 	d.expectRefusal(nil, 0, "a.ini")
@@ -328,7 +328,10 @@ func TestTheVariableAnswersOnlyForUndecidedJobs(t *testing.T) {
 func TestAFolderWithoutAnOfferNeedsADecision(t *testing.T) {
 	for text, fill := range map[string]func(*desk){
 		"many of them in raw/": func(d *desk) { putSized(d, ".", "raw/%d", 1100, 0) },
-		"is a home folder":     func(d *desk) { d.Setenv("HOME", results.Resolved(".")); d.Setenv("USERPROFILE", results.Resolved(".")) },
+		"is a home folder": func(d *desk) {
+			d.Setenv("HOME", provenance.Resolved("."))
+			d.Setenv("USERPROFILE", provenance.Resolved("."))
+		},
 		"has db.ini (seems to contain a password)": func(d *desk) {
 			d.job.Sent = []string{"run.py", "a.ini", "lib/b.py"}
 			put(d, ".", map[string]string{"db.ini": "password=hunter2"})
@@ -448,7 +451,7 @@ func TestConcurrentCommandsAskOnce(t *testing.T) {
 func TestADamagedRecordSendsNothing(t *testing.T) {
 	for _, text := range []string{"{", `{"approvals": [{"script": "run.py", "grid": "office", "paths": ["../a"]}]}`} {
 		d := newDesk(t)
-		put(t, d.options.Answers.dir, map[string]string{recordName(results.Resolved(".")): text})
+		put(t, d.options.Answers.dir, map[string]string{recordName(provenance.Resolved(".")): text})
 		if d.expectRefusal(nil, 0, "a.ini"); !strings.Contains(d.messages, "warning: your earlier answer") {
 			t.Errorf("the messages are %q", d.messages)
 		}

@@ -16,6 +16,6 @@
 // # Storage
 //
 // gridctl keeps a job's Review in the user's cache folder for a year after it was last written, so that a later download can repeat the
-// comparison (results.Written). The Review has the names of up to 1,000 result files (maxWritten), besides those that settle
+// comparison (provenance.Store). The Review has the names of up to 1,000 result files (maxWritten), besides those that settle
 // a mention.
 package unsent

@@ -24,9 +24,9 @@ type Review struct {
 	SharesUnitFiles bool
 	// Accepted has the names of the risks that the user has accepted for the job.
 	Accepted []string
-	// Marks and Folders are those of results.CollectOptions.
+	// Marks and Folders are those of userfolder.Options.
 	Marks, Folders []string
-	// Offered has the files that the job would get with its whole folder. Scope is that of results.Delivery.
+	// Offered has the files that the job would get with its whole folder. Scope is that of provenance.Delivery.
 	Offered []string
 	Scope   string
 	// Mentioned has the results of Find that may be outputs, until a result shows that they are.
