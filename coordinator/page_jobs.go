@@ -7,7 +7,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/coordinator/internal/web"
@@ -47,7 +47,7 @@ func withRetries(original web.Job, retries []web.Job) web.Job {
 	if out.Retries = len(retries); out.Retries == 0 {
 		return out
 	}
-	runs := []gridclient.Status{statusOf(original)}
+	runs := []progress.Status{statusOf(original)}
 	estimated := original.Open == 0 || original.TimeLeft > 0 // for every unfinished run
 	for _, retry := range retries {
 		runs = append(runs, statusOf(retry))
@@ -70,8 +70,8 @@ func withRetries(original web.Job, retries []web.Job) web.Job {
 }
 
 // statusOf converts the counts of one run. The web UI and gridclient have the same names for states.
-func statusOf(j web.Job) gridclient.Status {
-	return gridclient.Status{
+func statusOf(j web.Job) progress.Status {
+	return progress.Status{
 		State: j.State, Units: j.Units, Open: j.Open, Accepted: j.Accepted, Failed: j.Failed,
 		Lent: j.Lent, Agents: j.Agents, CPU: j.CPU.Seconds(), FailureLimit: j.FailureLimit, Stranded: j.Stranded,
 	}

@@ -21,6 +21,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/jobs/notice"
@@ -53,7 +55,7 @@ type Client struct {
 
 // Login redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
 func Login(ctx context.Context, folder, token string) error {
-	_, err := gridclient.Enrol(ctx, folder, token)
+	_, err := connection.Enrol(ctx, folder, token)
 	return err
 }
 
@@ -78,7 +80,7 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	d, err := draft.Prepare(ctx, draft.Source{Path: path}, draft.Options{
 		Notify: c.notify, Allow: c.allow, Accepted: c.accepted, Folder: draft.FolderOptions{Answers: c.answers},
 		CountPrograms: func(group string, programs []string) (map[string]tools.Count, error) {
-			return c.grid.CountPrograms(ctx, group, programs)
+			return preflight.CountPrograms(ctx, c.grid.Conn, group, programs)
 		},
 	})
 	if err != nil {

@@ -18,7 +18,7 @@
 // breaks during a call, only the methods that read, or that store something under its digest, are repeated (repeatable).
 //
 // A WatchedConn pings its peer while an answer is outstanding. The call fails if no byte arrives within the caller's limit, which is 5 s
-// in gridctl (gridclient.CallTimeout). A peer that answers pings but not the call gets a minute (slowTimeout).
+// in gridctl (connection.CallTimeout). A peer that answers pings but not the call gets a minute (slowTimeout).
 //
 // # The connections of a login
 //

@@ -11,7 +11,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -108,9 +108,9 @@ func failedFromProto(run *records.Job, units []*gridv1.FailedUnit) (failed []fai
 // but only of the shards in which the original has failures.
 func (s *session) failedByReports(ctx context.Context, counts Counts) (failed []failedUnit, _ error) {
 	wanted := int(min(counts.Failing, maxFailures))
-	for first, units := uint64(0), s.job.Units(); first < units && len(failed) < wanted; first += gridclient.WindowUnits {
-		end := min(first+gridclient.WindowUnits, units)
-		shards := counts.ByShard[gridclient.ShardOf(counts.Job, first).Shard : gridclient.ShardOf(counts.Job, end-1).Shard+1]
+	for first, units := uint64(0), s.job.Units(); first < units && len(failed) < wanted; first += progress.WindowUnits {
+		end := min(first+progress.WindowUnits, units)
+		shards := counts.ByShard[progress.ShardOf(counts.Job, first).Shard : progress.ShardOf(counts.Job, end-1).Shard+1]
 		if slices.Max(shards) == 0 {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -70,7 +70,7 @@ func (f *Findings) addProblem(err error) {
 // Find returns a job's inputs and its first failures, which the caller must not modify. It is meant for a live page: it reuses
 // earlier findings, searches for one job at a time, and never wakes a PC.
 func (r *Reader) Find(ctx context.Context, counts Counts) (found *Findings, err error) {
-	ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), findTimeout)
+	ctx, cancel := context.WithTimeout(sleepers.WithoutWaking(ctx), findTimeout)
 	defer cancel()
 	open := func() (*lastFindings, error) {
 		last := &lastFindings{}
@@ -144,7 +144,7 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 // smallBlobs returns the function with which package plan reads the job's input list.
 func (s *session) smallBlobs(ctx context.Context) plan.ReadBlob {
 	const subject = "the job's input list"
-	read := s.client.BlobReader(ctx, s.job.ID())
+	read := s.client.Files.BlobReader(ctx, s.job.ID())
 	return func(b jobs.Blob) ([]byte, error) {
 		if b.Size > maxPack {
 			return nil, fmt.Errorf("%s is too large to show", subject)

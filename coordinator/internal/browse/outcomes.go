@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/download"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs/record"
 )
@@ -67,7 +67,7 @@ func groupByPack(units []job.Unit) (groups [][]int) {
 
 // readPack is eachOutcome for the units of one group. It sets only their errors.
 func (s *session) readPack(ctx context.Context, units []job.Unit, group []int, errs []error, use func(int, *record.OutcomeStream) error) {
-	read := func(pack *gridclient.ResultPack, i int) error {
+	read := func(pack *download.ResultPack, i int) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -78,7 +78,7 @@ func (s *session) readPack(ctx context.Context, units []job.Unit, group []int, e
 		return use(i, outcome)
 	}
 	first := &units[group[0]]
-	err := s.client.WithPack(ctx, *first.Run, first.From, s.client.Downloads.Expect(first.From.Pack.Size), func(pack *gridclient.ResultPack) error {
+	err := s.client.Files.WithPack(ctx, *first.Run, first.From, s.client.Files.Downloads.Expect(first.From.Pack.Size), func(pack *download.ResultPack) error {
 		for _, i := range group {
 			errs[i] = read(pack, i)
 		}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -83,7 +83,7 @@ func (r *Reader) RecentUnits(ctx context.Context, id jobs.JobID, first, end uint
 
 // addPreviews reads the results that awake agents supply within the limits.
 func (s *session) addPreviews(ctx context.Context, units []job.Unit, summaries []Summary) {
-	ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), previewTimeout)
+	ctx, cancel := context.WithTimeout(sleepers.WithoutWaking(ctx), previewTimeout)
 	defer cancel()
 	var imageBytes atomic.Int64
 	errs := s.eachOutcome(ctx, units, previewBytes, func(i int, o *record.OutcomeStream) error {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -91,7 +92,7 @@ func (r *Reader) withSession(ctx context.Context, id jobs.JobID, use func(*sessi
 	}
 	return r.sessions.with(ctx, id, open, func(s *session) error {
 		if !opened {
-			if err := s.client.RefreshJobs(ctx, s.job.Selected()); err != nil {
+			if err := s.client.Jobs.RefreshJobs(ctx, s.job.Selected()); err != nil {
 				return s.unavailable(ctx, "the job's records", err)
 			}
 		}
@@ -112,10 +113,10 @@ func (r *Reader) openSession(ctx context.Context, id jobs.JobID) (*session, erro
 }
 
 func (s *session) open(ctx context.Context, id jobs.JobID) error {
-	if err := s.client.LoadNamed(ctx, id.String()); err != nil {
+	if err := s.client.Jobs.LoadNamed(ctx, id.String()); err != nil {
 		return s.unavailable(ctx, "the job's records", err)
 	}
-	run, err := s.client.Store.Job(id)
+	run, err := s.client.Jobs.Store.Job(id)
 	if err == nil {
 		s.job = job.Of(s.client, run, job.Options{Observer: true})
 	}
@@ -156,8 +157,8 @@ func (s *session) unavailable(ctx context.Context, subject string, cause error) 
 		return context.Cause(ctx)
 	}
 	s.log.Info("cannot fetch results for the web UI", "subject", subject, "err", cause)
-	if errors.Is(cause, gridclient.ErrKeepersOff) {
-		return gridclient.ErrKeepersOff
+	if errors.Is(cause, progress.ErrKeepersOff) {
+		return progress.ErrKeepersOff
 	}
 	if state := s.ended(); state != "" {
 		return errGone(subject, state)

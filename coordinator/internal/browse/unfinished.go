@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -37,7 +37,7 @@ func (*lastUnfinished) Close() error { return nil }
 // Unfinished returns the longest open units of a job and its retries, which the caller must not modify. Like Find, it is meant for a
 // live page.
 func (r *Reader) Unfinished(ctx context.Context, id jobs.JobID) (list *Unfinished, err error) {
-	ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), listingTimeout)
+	ctx, cancel := context.WithTimeout(sleepers.WithoutWaking(ctx), listingTimeout)
 	defer cancel()
 	open := func() (*lastUnfinished, error) {
 		last := &lastUnfinished{}

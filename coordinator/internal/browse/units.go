@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -53,7 +54,7 @@ func (u *Unit) Close() error {
 }
 
 func (s *session) list(ctx context.Context, window *job.Window) (list List) {
-	parameters, err := s.loadParameters(gridclient.WithoutWaking(ctx)) // The page is useful without them.
+	parameters, err := s.loadParameters(sleepers.WithoutWaking(ctx)) // The page is useful without them.
 	if err != nil {
 		parameters, list.NoParameters = results.NoParameters{}, err
 	}
@@ -96,7 +97,7 @@ func (s *session) loadUnit(ctx context.Context, number uint64, u *Unit) error {
 		u.NoOutcome = s.unavailable(ctx, fmt.Sprint("the output of unit ", number), errors.New(rows[0].Reason))
 	}
 	u.List = s.list(ctx, window)
-	if state := s.ended(); state == gridclient.StateSealed && u.Units[0].Status == ledger.Open {
+	if state := s.ended(); state == progress.StateSealed && u.Units[0].Status == ledger.Open {
 		u.NoOutcome = errGone(fmt.Sprint("a result of unit ", number), state) // Agents have deleted the reports too.
 	}
 	return context.Cause(ctx) // A cancelled request must not leave an incomplete unit in the cache.

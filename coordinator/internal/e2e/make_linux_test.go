@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 )
@@ -23,7 +24,7 @@ func (g *grid) addEarlierJobs(count int) {
 		g.t.Fatal(err)
 	}
 	defer c.Close()
-	original, err := c.FindJob(g.ctx, first.String())
+	original, err := c.Jobs.FindJob(g.ctx, first.String())
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -37,12 +38,12 @@ func (g *grid) addEarlierJobs(count int) {
 			if err != nil {
 				return err
 			}
-			if _, err := c.Submit(ctx, payload, nil, gridclient.SubmitOptions{}); err != nil {
+			if _, err := c.Submitter.Submit(ctx, payload, nil, submitting.Options{}); err != nil {
 				return err
 			}
-			job, err := c.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
+			job, err := c.Jobs.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
 			if err == nil {
-				_, err = c.Seal(ctx, job)
+				_, err = c.Publisher.Seal(ctx, job)
 			}
 			return err
 		})

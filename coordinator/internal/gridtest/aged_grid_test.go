@@ -16,7 +16,7 @@ import (
 	"idlegrid/agent/peer/simnet"
 	"idlegrid/coordinator/client"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
@@ -137,8 +137,8 @@ func TestAllJobsArriveOverASlowLink(t *testing.T) {
 		laptop.must(err)
 		defer c.Close()
 		start := time.Now()
-		laptop.must(c.LoadAllJobs(g.T.Context()))
-		if all, open := len(testenv.Must(c.Store.Query().NewestJobs(math.MaxInt))), len(c.Store.RunnableJobs()); all != count || open > 0 || time.Since(start) < 30*time.Second {
+		laptop.must(c.Jobs.LoadAllJobs(g.T.Context()))
+		if all, open := len(testenv.Must(c.Jobs.Store.Query().NewestJobs(math.MaxInt))), len(c.Jobs.Store.RunnableJobs()); all != count || open > 0 || time.Since(start) < 30*time.Second {
 			t.Errorf("%d jobs after %s, of which %d are not sealed", all, time.Since(start), open)
 		}
 	})
@@ -256,7 +256,7 @@ func TestWaitEndsWhenTheLoginIsRevoked(t *testing.T) {
 				t.Errorf("the wait ended after only %s", time.Since(start))
 			}
 			for _, err := range []error{waitErr, <-streamErr} {
-				if jobs.KindOf(err) != jobs.Denied || !gridclient.IsRefusal(err) || !strings.Contains(err.Error(), "was revoked") {
+				if jobs.KindOf(err) != jobs.Denied || !progress.IsRefusal(err) || !strings.Contains(err.Error(), "was revoked") {
 					t.Errorf("the wait ended with: %v", err)
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -73,15 +74,15 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 			t.Errorf("the restored coordinator has %v, expected %v", got, spent)
 		}
 		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-			if s := c.Status(g.T.Context(), job); s.State != gridclient.StateSealed || s.Accepted != 12 || s.CPU != 120 {
+			if s := c.Progress.Status(g.T.Context(), job); s.State != progress.StateSealed || s.Accepted != 12 || s.CPU != 120 {
 				t.Errorf("status: %+v", s)
 			}
 			conn, err := g.User.Conn(g.On()[0])
 			if err != nil {
 				return err
 			}
-			pulled := c.Store.Pull(g.T.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true})
-			for _, err := range []error{c.PullUnits(g.T.Context(), job, 0, 12), pulled} {
+			pulled := c.Jobs.Store.Pull(g.T.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true})
+			for _, err := range []error{c.Progress.PullUnits(g.T.Context(), job, 0, 12), pulled} {
 				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "out of reach") {
 					t.Errorf("reading units without keepers: %v", err)
 				}
@@ -105,7 +106,7 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 
 func expectAllUnitsAccepted(g *gridtest.Grid, j *gridtest.Job) {
 	asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-		return c.EachOwnUnit(g.T.Context(), job, func(number uint64, u ledger.Unit) {
+		return c.Progress.EachOwnUnit(g.T.Context(), job, func(number uint64, u ledger.Unit) {
 			if u.Status != ledger.Accepted {
 				g.T.Errorf("unit %d is %s", number, u.Status)
 			}
@@ -358,14 +359,14 @@ func TestSealedResultsComeFromTheFolderWhileTheReportsAreOutOfReach(t *testing.T
 				}
 				replaceAgents(g)
 				awaitArchived(g, j)
-				if _, err := fetch(deliver.Options{Dir: dir, Follow: true, Wait: true}); !errors.Is(err, gridclient.ErrKeepersOff) {
+				if _, err := fetch(deliver.Options{Dir: dir, Follow: true, Wait: true}); !errors.Is(err, progress.ErrKeepersOff) {
 					t.Errorf("following: %v", err)
 				}
 				for _, noFolder := range []bool{false, true} {
 					if got, err := fetch(deliver.Options{Dir: dir, NoFolder: noFolder}); err != nil || got != want {
 						t.Errorf("got %q, %v; expected %q", got, err, want)
 					}
-					if got, err := fetch(deliver.Options{Dir: dir + "-new", NoFolder: noFolder}); !errors.Is(err, gridclient.ErrKeepersOff) {
+					if got, err := fetch(deliver.Options{Dir: dir + "-new", NoFolder: noFolder}); !errors.Is(err, progress.ErrKeepersOff) {
 						t.Errorf("without the folder: %q, %v", got, err)
 					}
 				}

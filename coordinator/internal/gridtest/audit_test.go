@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -244,7 +245,7 @@ func TestSizeCheckOfAJobWithoutFilesIsNoRefusal(t *testing.T) {
 			if _, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{}); jobs.KindOf(err) != jobs.Invalid {
 				t.Errorf("an empty request: %v", err)
 			}
-			_, err = c.CheckSize(ctx, &upload.Recipe{})
+			_, err = preflight.CheckSize(ctx, c.Conn, &upload.Recipe{})
 			return err
 		})
 		if events := audited(g, audit.Filter{Kinds: []audit.Kind{audit.Refused}}); len(events) > 0 {

@@ -11,6 +11,8 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/manifest"
@@ -38,9 +40,9 @@ func expectUndecided(g *gridtest.Grid, j *gridtest.Job) {
 	g.T.Helper()
 	asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
 		list := []records.Job{job}
-		all := c.Statuses(g.T.Context(), list)
-		c.Explain(g.T.Context(), list, all)
-		if s := all[0]; s.State != gridclient.StateRunning || s.Open != s.Units || !strings.Contains(s.Waiting, "wait for other PCs") ||
+		all := c.Progress.Statuses(g.T.Context(), list)
+		waiting.Explain(g.T.Context(), c.Conn, c.Files, list, all)
+		if s := all[0]; s.State != progress.StateRunning || s.Open != s.Units || !strings.Contains(s.Waiting, "wait for other PCs") ||
 			!strings.HasSuffix(s.Undecided.Error, "exit code 127\nlibm.so.6: no such file") {
 			g.T.Fatalf("%+v", s)
 		}
@@ -119,11 +121,11 @@ func TestOnlyTheSubmitterReadsAConfidentialFailureSample(t *testing.T) {
 		time.Sleep(time.Minute)
 		expectUndecided(g, j)
 		withClient(g, g.NewUser(peer.Operator, "it"), func(ctx context.Context, c *gridclient.Client) error {
-			job, err := c.FindJob(ctx, j.ID.String())
+			job, err := c.Jobs.FindJob(ctx, j.ID.String())
 			if err != nil {
 				return err
 			}
-			if got := c.Status(ctx, job).Undecided.Error; !strings.HasSuffix(got, confidential.HiddenText) {
+			if got := c.Progress.Status(ctx, job).Undecided.Error; !strings.HasSuffix(got, confidential.HiddenText) {
 				g.T.Errorf("an operator reads %q", got)
 			}
 			return nil

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -35,7 +36,7 @@ func submitAndCollect(ctx context.Context, login gridclient.Options, m *manifest
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	if _, err := c.Submit(ctx, payload, map[jobs.Blob]gridclient.Source{program.Blob: {Open: program.Open}}, gridclient.SubmitOptions{}); err != nil {
+	if _, err := c.Submitter.Submit(ctx, payload, map[jobs.Blob]submitting.Source{program.Blob: {Open: program.Open}}, submitting.Options{}); err != nil {
 		return fmt.Errorf("submit: %w", err)
 	}
 	id := jobs.JobID(jobs.DigestOf(payload))
@@ -48,9 +49,9 @@ func submitAndCollect(ctx context.Context, login gridclient.Options, m *manifest
 	if result, err := collect.Run(ctx, j, sink, collect.Options{Until: collect.Finished}); err != nil || stored.Load() != 1 {
 		return fmt.Errorf("%d results: %w", stored.Load(), errors.Join(err, result.Undelivered))
 	}
-	admitted, err := c.Store.Job(id)
+	admitted, err := c.Jobs.Store.Job(id)
 	if err == nil {
-		_, err = c.Seal(ctx, admitted)
+		_, err = c.Publisher.Seal(ctx, admitted)
 	}
 	return err
 }

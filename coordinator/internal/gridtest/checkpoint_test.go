@@ -201,8 +201,8 @@ func TestCheckpointsOfTheEvening(t *testing.T) {
 	})
 }
 
-// waiting returns a job whose only unit ran for twenty minutes, and waits: its PC was switched off, and the others are in use.
-func waiting(g *gridtest.Grid) *gridtest.Job {
+// waitingJob returns a job whose only unit ran for twenty minutes, and waits: its PC was switched off, and the others are in use.
+func waitingJob(g *gridtest.Grid) *gridtest.Job {
 	g.Work(saves(time.Hour))
 	j := g.Submit(1, saved)
 	time.Sleep(20*time.Minute + time.Second)
@@ -224,7 +224,7 @@ func TestCheckpointsOfANight(t *testing.T) {
 	for name, stays := range map[string]bool{"the steward stays": true, "it goes as well": false} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 8, func(g *gridtest.Grid) {
-				j := waiting(g)
+				j := waitingJob(g)
 				reached := j.Runs(0)[0].Reached
 				steward, off := g.Coordinator.Stewards(j)[0], 0
 				for range 4 {
@@ -259,7 +259,7 @@ func TestCheckpointsOfANight(t *testing.T) {
 func TestWaitingCheckpointIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
-		waiting(g)
+		waitingJob(g)
 		keep := func() []*gridtest.Machine {
 			return slices.DeleteFunc(g.On(), func(m *gridtest.Machine) bool { return !keepsCheckpoint(m) })
 		}

@@ -12,6 +12,8 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/why"
@@ -43,7 +45,7 @@ func TestDownloadWhileRunning(t *testing.T) {
 				t.Fatal(waitErr)
 			}
 			var units []ledger.Unit
-			err := c.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) { units = append(units, u) })
+			err := c.Progress.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) { units = append(units, u) })
 			folder, openErr := sink.Open()
 			if err != nil || openErr != nil {
 				t.Fatal(err, openErr)
@@ -63,8 +65,8 @@ func whole(c *gridclient.Client, job records.Job) *userjob.Job {
 	return userjob.Of(c, job, userjob.Options{})
 }
 
-// download fills a new results folder, which the caller closes.
-func download(g *gridtest.Grid, c *gridclient.Client, job records.Job, until collect.Until) (*results.Folder, error) {
+// downloadJob fills a new results folder, which the caller closes.
+func downloadJob(g *gridtest.Grid, c *gridclient.Client, job records.Job, until collect.Until) (*results.Folder, error) {
 	sink := &collect.Folder{Dir: g.T.TempDir(), Label: whole(c, job).Label()}
 	if _, err := collect.Run(g.T.Context(), whole(c, job), sink, collect.Options{Until: until}); err != nil {
 		return nil, errors.Join(err, sink.Close())
@@ -74,7 +76,7 @@ func download(g *gridtest.Grid, c *gridclient.Client, job records.Job, until col
 
 // reasonsFor returns what keeps agents from each of some jobs.
 func reasonsFor(g *gridtest.Grid, c *gridclient.Client, list ...records.Job) (reasons [][]why.Reason, err error) {
-	all, err := c.Explanations(g.T.Context(), list)
+	all, err := waiting.Explanations(g.T.Context(), c.Conn, list)
 	for _, e := range all {
 		reasons = append(reasons, e.Reasons)
 	}
@@ -88,7 +90,7 @@ func connect(g *gridtest.Grid, j *gridtest.Job) (*gridclient.Client, records.Job
 	if err != nil {
 		g.T.Fatal(err)
 	}
-	job, err := c.FindJob(context.Background(), j.ID.String())
+	job, err := c.Jobs.FindJob(context.Background(), j.ID.String())
 	if err != nil {
 		g.T.Fatal(err, c.Close())
 	}
@@ -115,14 +117,14 @@ func TestResultsOfADrainedPool(t *testing.T) {
 		}
 		c, job := connect(g, done)
 		defer c.Close()
-		s := c.Status(g.T.Context(), job)
-		if c.Settle(g.T.Context(), job, &s); s.State != gridclient.StateDone || !s.Over() {
+		s := c.Progress.Status(g.T.Context(), job)
+		if c.Progress.Settle(g.T.Context(), job, &s); s.State != progress.StateDone || !s.Over() {
 			t.Errorf("status: %+v", s)
 		}
-		if err := c.FetchFile(g.T.Context(), job.ID, job.Manifest.Program); err != nil {
+		if err := c.Files.FetchFile(g.T.Context(), job.ID, job.Manifest.Program); err != nil {
 			t.Error(err)
 		}
-		job, err := c.FindJob(g.T.Context(), waiting.ID.String())
+		job, err := c.Jobs.FindJob(g.T.Context(), waiting.ID.String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +147,7 @@ func TestDownloadOfSeveralWindows(t *testing.T) {
 		j.Await(time.Hour)
 		c, job := connect(g, j)
 		defer c.Close()
-		folder, err := download(g, c, job, collect.Now)
+		folder, err := downloadJob(g, c, job, collect.Now)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,8 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
@@ -49,16 +51,13 @@ func changeGroup(g *gridtest.Grid, add bool, machines ...*gridtest.Machine) (sta
 		id := m.Node().ID()
 		change.Machines = append(change.Machines, id[:])
 	}
-	withClient(g, g.NewUser(peer.Operator, "it"), func(ctx context.Context, c *gridclient.Client) error {
-		return c.CallGroups(ctx, func(ctx context.Context, groups gridv1.GroupsClient) (err error) {
-			if !add {
-				state, err = groups.Remove(ctx, change)
-				return err
-			}
-			change.Submitters = []string{g.User.Identity.ID().String()}
-			state, err = groups.Add(ctx, change)
-			return err
-		})
+	withClient(g, g.NewUser(peer.Operator, "it"), func(ctx context.Context, c *gridclient.Client) (err error) {
+		method := gridv1.GroupsClient.Remove
+		if add {
+			method, change.Submitters = gridv1.GroupsClient.Add, []string{g.User.Identity.ID().String()}
+		}
+		state, err = c.AskCoordinator(ctx, "a group", gridv1.NewGroupsClient, method, change)
+		return err
 	})
 	return state
 }
@@ -73,13 +72,13 @@ func submitToGroup(g *gridtest.Grid, units uint64, change ...func(*manifest.Mani
 		if err != nil {
 			return err
 		}
-		group, err := c.GroupOf(ctx, m)
+		group, err := preflight.GroupOf(ctx, c.Conn, m)
 		if err != nil {
 			return err
 		}
-		s, err := c.ForSubmission(ctx, &upload.Build{Manifest: m, Payload: payload, Files: []upload.File{program}}, group)
+		s, err := c.Submitter.ForSubmission(ctx, &upload.Build{Manifest: m, Payload: payload, Files: []upload.File{program}}, group)
 		if err == nil {
-			_, err = c.Submit(ctx, s.Payload, gridclient.SourcesOf(s.Build), gridclient.SubmitOptions{})
+			_, err = c.Submitter.Submit(ctx, s.Payload, submitting.SourcesOf(s.Build), submitting.Options{})
 			j = g.User.Submitted(s.ID(), m)
 		}
 		return err
@@ -135,11 +134,11 @@ func TestConfidentialFailuresCountSoonAndOnlyTheSubmitterReadsThem(t *testing.T)
 		time.Sleep(20 * time.Second) // The stewards would wait a minute for the other agents to try.
 		for user, want := range map[*gridtest.User]string{g.User: "salary of 90,000", g.NewUser(peer.Operator, "it"): confidential.HiddenText} {
 			withClient(g, user, func(ctx context.Context, c *gridclient.Client) error {
-				job, err := c.FindJob(ctx, j.ID.String())
+				job, err := c.Jobs.FindJob(ctx, j.ID.String())
 				if err != nil {
 					return err
 				}
-				return c.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) {
+				return c.Progress.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) {
 					if u.Status != ledger.Failed || u.Failure.Text != want {
 						t.Errorf("the unit is %s with %q, want %q", u.Status, u.Failure.Text, want)
 					}
@@ -153,7 +152,7 @@ func TestConfidentialFailuresCountSoonAndOnlyTheSubmitterReadsThem(t *testing.T)
 		}
 		g.Work(gridtest.Takes(time.Second))
 		withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error {
-			job, err := c.FindJob(ctx, j.ID.String())
+			job, err := c.Jobs.FindJob(ctx, j.ID.String())
 			if err == nil {
 				_, err = whole(c, job).Retry(ctx, userjob.Limits{})
 			}

@@ -13,6 +13,8 @@ import (
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -60,7 +62,7 @@ func groupWarnings(g *gridtest.Grid) (text string) {
 	withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error {
 		groups, err := c.Groups(ctx, "")
 		for _, group := range groups {
-			text += strings.Join(gridclient.GroupWarnings(group), "\n")
+			text += strings.Join(preflight.GroupWarnings(group), "\n")
 		}
 		return err
 	})
@@ -119,9 +121,9 @@ func TestReplaceKeepsResultsAndStrandsTheRest(t *testing.T) {
 			}
 		}
 		time.Sleep(5 * time.Minute)
-		for j, want := range map[*gridtest.Job]string{finished: gridclient.StateDone, unfinished: gridclient.StateHeld} {
+		for j, want := range map[*gridtest.Job]string{finished: progress.StateDone, unfinished: progress.StateHeld} {
 			asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-				if s := c.Status(g.T.Context(), job); s.State != want || !s.Over() || s.Stranded != (j == unfinished) {
+				if s := c.Progress.Status(g.T.Context(), job); s.State != want || !s.Over() || s.Stranded != (j == unfinished) {
 					t.Errorf("status %+v, want %s", s, want)
 				}
 				return nil

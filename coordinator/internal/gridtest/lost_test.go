@@ -152,7 +152,7 @@ func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
 				g.T.Fatal(err)
 			}
 			defer c.Close()
-			job, err := c.FindJob(g.T.Context(), j.ID.String())
+			job, err := c.Jobs.FindJob(g.T.Context(), j.ID.String())
 			if err != nil {
 				g.T.Fatal(err)
 			}
@@ -161,7 +161,7 @@ func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
 				until, status, reason = collect.Finished, ledger.Accepted, ""
 			}
 			began := time.Now()
-			folder, err := download(g, c, job, until)
+			folder, err := downloadJob(g, c, job, until)
 			if err != nil {
 				g.T.Fatal(err)
 			}
@@ -194,7 +194,7 @@ func TestResultsThatAreLostRepeatedlyAreRecomputed(t *testing.T) {
 		for loss := range 3 {
 			time.Sleep(time.Minute)
 			damageAllPacks(g, j)
-			folder, err := download(g, c, job, collect.Finished)
+			folder, err := downloadJob(g, c, job, collect.Finished)
 			if err != nil {
 				g.T.Fatal(err)
 			}
@@ -226,7 +226,7 @@ func TestWaitEndsIfARuledResultIsLost(t *testing.T) {
 				damageAllPacks(g, j)
 			}
 			began := time.Now()
-			folder, err := download(g, c, job, collect.Finished)
+			folder, err := downloadJob(g, c, job, collect.Finished)
 			if err != nil {
 				g.T.Fatal(err)
 			}

@@ -10,13 +10,14 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/jobs/testenv"
 )
 
 func expectCommandMissing(g *gridtest.Grid, j *gridtest.Job, when string, want bool) {
 	g.T.Helper()
 	asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-		all, err := c.Explanations(g.T.Context(), []records.Job{job})
+		all, err := waiting.Explanations(g.T.Context(), c.Conn, []records.Job{job})
 		if err == nil && all[0].CommandMissing() != want {
 			g.T.Errorf("%s: expected the command to be missing: %t, got %+v", when, want, all[0])
 		}

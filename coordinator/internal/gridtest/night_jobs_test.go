@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -118,7 +119,7 @@ func TestNightWhyKnowsWhetherAPCCanBeWoken(t *testing.T) {
 		for memory, want := range map[uint64]bool{64 << 20: true, 4 << 30: false} {
 			j := o.submit(1, time.Minute, func(m *manifest.Manifest) { m.Memory = memory })
 			asSubmitter(o.Grid, j, func(c *gridclient.Client, job records.Job) error {
-				all, err := c.Explanations(t.Context(), []records.Job{job})
+				all, err := waiting.Explanations(t.Context(), c.Conn, []records.Job{job})
 				if err == nil && (all[0].Offline.WithWake != 1 || all[0].Offline.Wakeable() != want) {
 					t.Errorf("with %d bytes: %+v", memory, all[0].Offline)
 				}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 )
 
 // gridctl status samples a unit's result in this way.
@@ -20,17 +20,17 @@ func TestNightReadWithoutWaking(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		job, err := c.FindJob(t.Context(), j.ID.String())
+		job, err := c.Jobs.FindJob(t.Context(), j.ID.String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		before := o.total().Packets
-		tries, err := c.Tries(gridclient.WithoutWaking(t.Context()), job, 0, false)
+		tries, err := c.Progress.Tries(sleepers.WithoutWaking(t.Context()), job, 0, false)
 		time.Sleep(10 * time.Second)
 		if packets := o.total().Packets - before; packets > 0 || len(tries) > 0 {
 			t.Errorf("a read without waking sent %d packets and returned %d tries, %v", packets, len(tries), err)
 		}
-		if tries, err := c.Tries(t.Context(), job, 0, false); err != nil || len(tries) == 0 {
+		if tries, err := c.Progress.Tries(t.Context(), job, 0, false); err != nil || len(tries) == 0 {
 			t.Errorf("an ordinary read returned %d tries, %v", len(tries), err)
 		}
 	})

@@ -151,7 +151,7 @@ func TestNightWatchingAllJobsEndsWithoutWaking(t *testing.T) {
 		if err != nil || !all[0].Complete() {
 			t.Errorf("%+v, %v", all, err)
 		}
-		if _, err := c.BlobReader(ctx, job.ID)(job.Manifest.Program); err != nil {
+		if _, err := c.Files.BlobReader(ctx, job.ID)(job.Manifest.Program); err != nil {
 			t.Errorf("the coordinator does not supply the job's file: %v", err)
 		}
 		if packets := o.total().Packets - before; packets > 0 {

@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -150,7 +151,7 @@ func (o *nightOffice) connect(user *gridtest.User, j *gridtest.Job) (*gridclient
 	if err != nil {
 		o.T.Fatal(err)
 	}
-	job, err := c.FindJob(o.T.Context(), j.ID.String())
+	job, err := c.Jobs.FindJob(o.T.Context(), j.ID.String())
 	if err != nil {
 		o.T.Fatal(errors.Join(err, c.Close()))
 	}
@@ -158,11 +159,11 @@ func (o *nightOffice) connect(user *gridtest.User, j *gridtest.Job) (*gridclient
 }
 
 // status returns what gridctl status shows.
-func (o *nightOffice) status(j *gridtest.Job) gridclient.Status {
+func (o *nightOffice) status(j *gridtest.Job) progress.Status {
 	o.T.Helper()
 	c, job := o.connect(o.User, j)
 	defer c.Close()
-	return c.Status(o.T.Context(), job)
+	return c.Progress.Status(o.T.Context(), job)
 }
 
 // timeToRead reads and checks all results.
@@ -185,7 +186,7 @@ func TestNightJobWakesTheOfficeAndLetsItSleep(t *testing.T) {
 		started, packets := o.Started(), o.total().Packets
 		time.Sleep(70 * time.Minute) // Each PC wakes alone, and is the job's only steward for a moment.
 		o.awaitAllAsleep(2 * time.Minute)
-		if s := o.status(j); s.State != gridclient.StateDone || s.Accepted != 24 || s.Offline != 24 || s.Over() {
+		if s := o.status(j); s.State != progress.StateDone || s.Accepted != 24 || s.Offline != 24 || s.Over() {
 			t.Errorf("status while all PCs sleep: %+v", s)
 		}
 		if r := o.total(); r.ByTimer < 6 || r.Packets != packets {
@@ -386,7 +387,7 @@ func TestNightReaders(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			job, err := c.FindJob(ctx, j.ID.String())
+			job, err := c.Jobs.FindJob(ctx, j.ID.String())
 			if err == nil && name == "wait" {
 				err = whole(c, job).Await(ctx)
 			} else if err == nil {
@@ -489,7 +490,7 @@ func (o *nightOffice) checkOfflineReports(j *gridtest.Job) {
 		if _, err := whole(c, job).Retry(o.T.Context(), userjob.Limits{}); !named && jobs.KindOf(err) != jobs.Unavailable {
 			o.T.Errorf("a retry that cannot see which units failed: %v", err)
 		}
-		if keepers := c.OfflineKeepers(o.T.Context(), job); (len(keepers) > 0) != named {
+		if keepers := c.Progress.OfflineKeepers(o.T.Context(), job); (len(keepers) > 0) != named {
 			o.T.Errorf("operator: %t; keepers: %v", named, keepers)
 		}
 		if err := c.Close(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/jobs"
 	"idlegrid/jobs/tools"
 )
@@ -22,7 +23,7 @@ func withPrograms(programs ...string) func(*gridtest.Machine) {
 func expectFFmpeg(g *gridtest.Grid, when, group string, want tools.Count) {
 	g.T.Helper()
 	withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error {
-		counts, err := c.CountPrograms(ctx, group, []string{"ffmpeg"})
+		counts, err := preflight.CountPrograms(ctx, c.Conn, group, []string{"ffmpeg"})
 		if counts["ffmpeg"] != want {
 			g.T.Errorf("%s: got %+v, want %+v", when, counts, want)
 		}
@@ -46,7 +47,7 @@ func TestProgramsAreCounted(t *testing.T) {
 		expectFFmpeg(g, "before the regular check-in", "", tools.Count{Have: 1, Lack: 1, Unknown: 1})
 		expectFFmpeg(g, "in the group", "hr", tools.Count{Lack: 1})
 		withClient(g, g.NewUser(peer.Submitter, "outsider"), func(ctx context.Context, c *gridclient.Client) error {
-			if counts, err := c.CountPrograms(ctx, "hr", []string{"ffmpeg"}); jobs.KindOf(err) != jobs.Denied {
+			if counts, err := preflight.CountPrograms(ctx, c.Conn, "hr", []string{"ffmpeg"}); jobs.KindOf(err) != jobs.Denied {
 				t.Errorf("a submitter outside the group got %v, %v", counts, err)
 			}
 			return nil

@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/risk"
@@ -320,7 +321,7 @@ func TestARevocationCountsWhileAllAgentsAreOff(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		before := j.files()
 		_, err := j.deliver(deliver.Options{})
-		if !errors.Is(err, gridclient.ErrKeepersOff) || !maps.Equal(before, j.files()) {
+		if !errors.Is(err, progress.ErrKeepersOff) || !maps.Equal(before, j.files()) {
 			t.Fatalf("%v, %q", err, j.notices)
 		}
 		if hint := jobs.HintOf(err); !strings.Contains(err.Error(), "revoked") || strings.Contains(hint, "folder") {
@@ -374,7 +375,7 @@ func TestADownloadKeepsARulingWhoseReportIsMissing(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		j := newSavedJob(g, "")
 		asSubmitter(g, j.Job, func(c *gridclient.Client, _ records.Job) error {
-			return c.PushRuling(g.T.Context(), record.Ruling{Job: j.ID, Sequence: 1, Units: []record.RuledUnit{{Unit: 2, Outcome: jobs.Digest{9}}}})
+			return c.Publisher.PushRuling(g.T.Context(), record.Ruling{Job: j.ID, Sequence: 1, Units: []record.RuledUnit{{Unit: 2, Outcome: jobs.Digest{9}}}})
 		})
 		j.Await(time.Hour)
 		if report, err := j.deliver(deliver.Options{}); err != nil || !report.Complete() {

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -31,7 +32,7 @@ func asSubmitter(g *gridtest.Grid, j *gridtest.Job, f func(*gridclient.Client, r
 		g.T.Fatal(err)
 	}
 	defer c.Close()
-	job, err := c.FindJob(g.T.Context(), j.ID.String())
+	job, err := c.Jobs.FindJob(g.T.Context(), j.ID.String())
 	if err == nil {
 		err = f(c, job)
 	}
@@ -47,10 +48,10 @@ func changeControl(g *gridtest.Grid, j *gridtest.Job, change func(*record.Contro
 	})
 }
 
-func clientStatus(g *gridtest.Grid, j *gridtest.Job) (s gridclient.Status) {
+func clientStatus(g *gridtest.Grid, j *gridtest.Job) (s progress.Status) {
 	g.T.Helper()
 	asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-		s = c.Status(g.T.Context(), job)
+		s = c.Progress.Status(g.T.Context(), job)
 		return nil
 	})
 	return s
@@ -109,7 +110,7 @@ func TestHoldSurvivesRestartsAndLosesNoWork(t *testing.T) {
 			g.AwaitPool(5)
 		}
 		time.Sleep(2 * time.Minute)
-		if s := clientStatus(g, j); g.Started() != started || s.State != gridclient.StateHeld || s.Accepted != uint64(started) || s.Over() {
+		if s := clientStatus(g, j); g.Started() != started || s.State != progress.StateHeld || s.Accepted != uint64(started) || s.Over() {
 			t.Errorf("%d units had started at the hold, %d now: %+v", started, g.Started(), s)
 		}
 		changeControl(g, j, func(c *record.Control) { c.Held = false })

@@ -246,7 +246,7 @@ func TestSlowLinksOneUnitJobsInARow(t *testing.T) {
 			j.Await(10 * time.Minute)
 			j.Complete()
 			delays = append(delays, time.Since(began)-unit)
-			job, err := sealer.FindJob(g.T.Context(), j.ID.String())
+			job, err := sealer.Jobs.FindJob(g.T.Context(), j.ID.String())
 			if err == nil {
 				_, err = whole(sealer, job).Seal(g.T.Context())
 			}

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -115,8 +116,8 @@ func TestWhyIgnoresStoreOnlyAgent(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
 			list := []records.Job{job}
-			all := c.Statuses(g.T.Context(), list)
-			if c.Explain(g.T.Context(), list, all); !strings.HasPrefix(all[0].Waiting, "no agent is online to run it; 1 office PC asleep or off") {
+			all := c.Progress.Statuses(g.T.Context(), list)
+			if waiting.Explain(g.T.Context(), c.Conn, c.Files, list, all); !strings.HasPrefix(all[0].Waiting, "no agent is online to run it; 1 office PC asleep or off") {
 				g.T.Errorf("the job waits because: %q", all[0].Waiting)
 			}
 			return nil

@@ -22,6 +22,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -154,15 +155,15 @@ func (u *User) submit(payload []byte, files [][]byte) error {
 	if err != nil {
 		return err
 	}
-	sources := map[jobs.Blob]gridclient.Source{}
+	sources := map[jobs.Blob]submitting.Source{}
 	for _, data := range files {
-		sources[blobOf(data)] = gridclient.Source{Name: "a test file", Open: func() (io.ReadCloser, error) {
+		sources[blobOf(data)] = submitting.Source{Name: "a test file", Open: func() (io.ReadCloser, error) {
 			return io.NopCloser(bytes.NewReader(data)), nil
 		}}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(u.SubmitTimeout, time.Minute))
 	defer cancel()
-	_, err = c.Submit(ctx, payload, sources, gridclient.SubmitOptions{})
+	_, err = c.Submitter.Submit(ctx, payload, sources, submitting.Options{})
 	return errors.Join(err, c.Close())
 }
 

@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -30,7 +31,7 @@ func withJob(g *gridtest.Grid, j *gridtest.Job, use func(*gridclient.Client, rec
 	if err != nil {
 		return err
 	}
-	job, err := c.FindJob(g.T.Context(), j.ID.String())
+	job, err := c.Jobs.FindJob(g.T.Context(), j.ID.String())
 	if err == nil {
 		err = use(c, job)
 	}
@@ -288,7 +289,7 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		j := finished(g.Submit(8))
 		g.Work(gridtest.Takes(time.Hour))
-		interrupted := func(after time.Duration, meanwhile func(gridclient.Poll)) {
+		interrupted := func(after time.Duration, meanwhile func(progress.Poll)) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(g.T.Context(), after)
 			defer cancel()
@@ -309,7 +310,7 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 
 		// Ending the job ends its checks, whose gridctl may have been killed.
 		var sealed atomic.Bool
-		interrupted(time.Minute, func(gridclient.Poll) {
+		interrupted(time.Minute, func(progress.Poll) {
 			if sealed.Swap(true) {
 				return
 			}

@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -74,8 +75,8 @@ func TestWaitingJobCountsSleepingPCs(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
 			list := []records.Job{job}
-			all := c.Statuses(g.T.Context(), list)
-			if c.Explain(g.T.Context(), list, all); !strings.Contains(all[0].Waiting, "1 office PC asleep or off without") {
+			all := c.Progress.Statuses(g.T.Context(), list)
+			if waiting.Explain(g.T.Context(), c.Conn, c.Files, list, all); !strings.Contains(all[0].Waiting, "1 office PC asleep or off without") {
 				g.T.Errorf("the job waits because: %q", all[0].Waiting)
 			}
 			return nil

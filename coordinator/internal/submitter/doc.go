@@ -5,7 +5,7 @@
 //	deliver       the sequence of verifying, replacing, exporting, combining and sealing
 //	collect       the loop that moves finished units into a sink
 //	job           a job as its user sees it, with its retries and reused results
-//	gridclient    the login, peers, and the records and blobs of one manifest
+//	gridclient    the login, peers, and the records and blobs of one manifest, each in a package below it
 //
 // The others each do one thing without the grid: draft decides what goes with a job, from a job.yaml or a line that parallel has read.
 // sent and unsent describe the files that it has and lacks, and offer adds the rest of its folder, after a question through keyboard.

@@ -32,12 +32,12 @@ func TestImportRules(t *testing.T) {
 		"draft/offer":  append([]string{"gridclient"}, upper...),
 		"draft":        append([]string{"gridclient"}, upper...),
 	}
-	for _, name := range commandPackages(t) {
-		rules["ctl/"+name] = rules["ctl"]
+	for _, parent := range []string{"ctl", "gridclient", "results"} {
+		for _, name := range packagesBelow(t, parent) {
+			rules[parent+"/"+name] = rules[parent]
+		}
 	}
-	for _, name := range []string{"table", "userfolder", "provenance"} {
-		rules["results/"+name] = rules["results"]
-	}
+	rules["gridclient/connection"] = append([]string{"gridclient"}, rules["gridclient"]...) // The other parts build on it.
 	for dir, forbidden := range rules {
 		for _, path := range importDir(t, dir).Imports {
 			if name, _, _ := strings.Cut(strings.TrimPrefix(path, prefix), "/"); slices.Contains(forbidden, name) || slices.Contains(forbidden, path) {
@@ -49,7 +49,7 @@ func TestImportRules(t *testing.T) {
 
 // The comment of each package below ctl ends with a sentence that names the others which it imports.
 func TestCommandPackagesUseWhatTheirCommentsName(t *testing.T) {
-	all := commandPackages(t)
+	all := packagesBelow(t, "ctl")
 	for _, name := range all {
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("ctl", name, "doc.go"), nil, parser.ParseComments)
 		if err != nil {
@@ -67,9 +67,9 @@ func TestCommandPackagesUseWhatTheirCommentsName(t *testing.T) {
 
 const prefix = "idlegrid/coordinator/internal/submitter/"
 
-func commandPackages(t *testing.T) (names []string) {
+func packagesBelow(t *testing.T, parent string) (names []string) {
 	t.Helper()
-	entries, err := os.ReadDir("ctl")
+	entries, err := os.ReadDir(parent)
 	if err != nil {
 		t.Fatal(err)
 	}

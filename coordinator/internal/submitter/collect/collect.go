@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"idlegrid/agent/program"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -112,7 +113,7 @@ func Run(ctx context.Context, j *job.Job, sink Sink, o Options) (_ Result, err e
 
 // follow makes rounds until the job has ended and nothing is left to wait for.
 func (c *collector) follow(ctx context.Context) (Result, error) {
-	if _, _, err := c.job.Client().Store.Sweep(time.Now()); err != nil { // A long-lived client must forget expired jobs.
+	if _, _, err := c.job.Client().Jobs.Store.Sweep(time.Now()); err != nil { // A long-lived client must forget expired jobs.
 		return Result{}, err
 	}
 	prompt := c.options.Until == Delivered
@@ -133,7 +134,7 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 			status = polls.Status(poll)
 		}
 		c.restoreReports(ctx, status)
-		now := progress{finished: status.Done(), over: status.Runs.Over(), ended: c.job.Ended() != ""}
+		now := jobState{finished: status.Done(), over: status.Runs.Over(), ended: c.job.Ended() != ""}
 		if now.over {
 			observer.show(status)
 		}
@@ -154,7 +155,7 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 		if c.lostSince = cmp.Or(c.lostSince, time.Now()); !now.over || left.lost == 0 || left.delivered > 0 {
 			c.lostSince = time.Time{}
 		}
-		if held := status.State == gridclient.StateHeld; c.isFinal(now, held, left) {
+		if held := status.State == progress.StateHeld; c.isFinal(now, held, left) {
 			return c.result(left, held), nil
 		}
 		c.noteDelay(left)
@@ -171,12 +172,12 @@ func (c *collector) wasCutOff(ctx context.Context, left remainder, err error) bo
 }
 
 // checkRound returns the error of a round if that ends the wait. Other errors are left to a later round.
-func (c *collector) checkRound(ctx context.Context, now progress, err error) error {
+func (c *collector) checkRound(ctx context.Context, now jobState, err error) error {
 	_, refused := errors.AsType[sinkError](err)
-	switch local := err != nil && gridclient.IsLocalError(err); {
+	switch local := err != nil && connection.IsLocalError(err); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case refused, errors.Is(err, gridclient.ErrKeepersOff), local && c.options.Until == Delivered, c.options.Until == Finished && (now.over || now.ended):
+	case refused, errors.Is(err, progress.ErrKeepersOff), local && c.options.Until == Delivered, c.options.Until == Finished && (now.over || now.ended):
 		return err
 	case local:
 		c.note("cannot save results yet: " + err.Error())
@@ -185,7 +186,7 @@ func (c *collector) checkRound(ctx context.Context, now progress, err error) err
 }
 
 // isFinal reports whether a further round could deliver nothing more.
-func (c *collector) isFinal(now progress, held bool, left remainder) bool {
+func (c *collector) isFinal(now jobState, held bool, left remainder) bool {
 	switch {
 	case now.ended:
 		return true
@@ -203,13 +204,13 @@ func (c *collector) result(left remainder, held bool) Result {
 	case r.State != "":
 		r.Undelivered = cmp.Or(r.Undelivered, left.unreachable)
 	case left.open > 0 && held:
-		r.State = gridclient.StateHeld
+		r.State = progress.StateHeld
 	case left.open > 0:
-		r.State = gridclient.StateRunning
+		r.State = progress.StateRunning
 	case left.failed > 0:
-		r.State = gridclient.StateIncomplete
+		r.State = progress.StateIncomplete
 	default:
-		r.State = gridclient.StateDone
+		r.State = progress.StateDone
 	}
 	return r
 }

@@ -21,6 +21,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -90,7 +91,7 @@ func TestStreamDoesNotWaitForAnIntactPackWithoutTheResult(t *testing.T) {
 					m.Give(records.Offer{Record: signed, Chains: chains})
 				}
 				visited, state, err := stream(g, j, g.T.TempDir())
-				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "pack:") || state != gridclient.StateDone {
+				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "pack:") || state != progress.StateDone {
 					g.T.Errorf("state %q after units %v: %v", state, visited, err)
 				}
 			})
@@ -113,10 +114,10 @@ func TestStreamKeepsTheSavedOutputOfAFailedUnit(t *testing.T) {
 				g.T.Errorf("state %q after units %v; the error output is %q, %v", state, visited, stderr, err)
 			}
 		}
-		expect(gridclient.StateIncomplete)
+		expect(progress.StateIncomplete)
 		j.Cancel()
 		time.Sleep(3 * time.Hour) // The agents delete the job's files.
-		expect(gridclient.StateCancelled)
+		expect(progress.StateCancelled)
 	})
 }
 
@@ -143,7 +144,7 @@ func TestFolderIsUnlockedDuringTheWaitAndRestoredAfterDeletion(t *testing.T) {
 		var last job.Status
 		result, err := collect.Run(g.T.Context(), j, sink, collect.Options{Until: collect.Finished, OnStatus: func(_ context.Context, s job.Status) { last = s }})
 		check(g, errors.Join(err, <-meanwhile))
-		if _, has := sink.Has(0); !has || result.State != gridclient.StateDone || !last.Complete() {
+		if _, has := sink.Has(0); !has || result.State != progress.StateDone || !last.Complete() {
 			g.T.Errorf("the folder has unit 0: %t; state %s; last status %+v", has, result.State, last.Status)
 		}
 		check(g, sink.Close())
@@ -237,7 +238,7 @@ func TestWaitOutlastsAnOutageDuringTheLastDownload(t *testing.T) {
 		}}
 		result, err := collect.Run(g.T.Context(), j, sink, options)
 		check(g, errors.Join(err, result.Undelivered, sink.Close()))
-		if result.State != gridclient.StateDone || !reported {
+		if result.State != progress.StateDone || !reported {
 			g.T.Errorf("state %s; the outage was reported: %t", result.State, reported)
 		}
 	})

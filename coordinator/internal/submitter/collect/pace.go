@@ -25,8 +25,8 @@ const (
 	maxRetryDelay = 10 * time.Second
 )
 
-// progress is the stewards' view of a job.
-type progress struct {
+// jobState is the stewards' view of a job.
+type jobState struct {
 	finished uint64 // units
 	over     bool   // no more units will run
 	ended    bool   // the job is sealed, cancelled or expired
@@ -38,7 +38,7 @@ type pace struct {
 	prompt bool
 	began  time.Time
 
-	last       progress  // at the last round
+	last       jobState  // at the last round
 	notBefore  time.Time // of the next round
 	retryAt    time.Time // zero if the last round left nothing behind
 	retryDelay time.Duration
@@ -52,7 +52,7 @@ func newPace(units uint64, prompt bool) *pace {
 	return p
 }
 
-func (p *pace) due(now progress) bool {
+func (p *pace) due(now jobState) bool {
 	if now.over && !p.last.over || now.ended {
 		return true
 	}
@@ -62,7 +62,7 @@ func (p *pace) due(now progress) bool {
 }
 
 // after records a round. behind means that it got less than the stewards have counted, and advanced that it got something.
-func (p *pace) after(now progress, behind, advanced bool, pullTime time.Duration) {
+func (p *pace) after(now jobState, behind, advanced bool, pullTime time.Duration) {
 	p.last, p.notBefore, p.retryAt = now, time.Now().Add(p.pause(pullTime)), time.Time{}
 	if advanced || !behind {
 		p.retryDelay = 0

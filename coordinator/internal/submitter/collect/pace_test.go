@@ -8,8 +8,8 @@ import (
 
 func TestRoundsFollowProgressAndBackOffWithoutIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pace, now := newPace(10, true), progress{finished: 1}
-		if pace.due(progress{}) || !pace.due(now) {
+		pace, now := newPace(10, true), jobState{finished: 1}
+		if pace.due(jobState{}) || !pace.due(now) {
 			t.Error("the first round must wait for the first finished unit")
 		}
 		pace.after(now, false, true, 0)
@@ -28,7 +28,7 @@ func TestRoundsFollowProgressAndBackOffWithoutIt(t *testing.T) {
 			t.Errorf("%d rounds in a minute for a result that stays missing", rounds)
 		}
 		pace.after(now, false, true, time.Second)
-		if pace.due(progress{finished: 2}) || !pace.due(progress{finished: 10, over: true}) {
+		if pace.due(jobState{finished: 2}) || !pace.due(jobState{finished: 10, over: true}) {
 			t.Error("after a slow round, only the job's end may start the next one at once")
 		}
 	})
@@ -37,12 +37,12 @@ func TestRoundsFollowProgressAndBackOffWithoutIt(t *testing.T) {
 func TestPatientRoundsGetRarer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pace := newPace(10, false)
-		if pace.due(progress{finished: 1}) || !pace.due(progress{finished: 10, over: true}) {
+		if pace.due(jobState{finished: 1}) || !pace.due(jobState{finished: 10, over: true}) {
 			t.Error("at the start, only the job's end may cause a round")
 		}
 		rounds := 0
 		for second := range uint64(3600) {
-			if now := (progress{finished: second}); pace.due(now) {
+			if now := (jobState{finished: second}); pace.due(now) {
 				rounds++
 				pace.after(now, false, true, 0)
 			}

@@ -3,7 +3,7 @@ package collect
 import (
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/storetest"
@@ -15,7 +15,7 @@ import (
 // The pack has the last unit of the first window and the first of the second. Its report arrived after the round had passed the
 // first window.
 func TestPackIsReleasedOnlyWhenAllItsUnitsAreWritten(t *testing.T) {
-	const window = gridclient.WindowUnits
+	const window = progress.WindowUnits
 	client := storetest.New(t)
 	run := client.AddJob(client.NewManifest(window+1, 1000))
 	pack := job.Pack{Run: run.ID, Blob: jobs.Blob{Digest: jobs.Digest{2}, Size: releaseBytes}}

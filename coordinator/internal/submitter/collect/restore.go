@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -18,7 +18,7 @@ import (
 //
 // It leaves out the reports of other results. Their holders may be off too, and the job would then wait for those PCs.
 func (c *collector) restoreReports(ctx context.Context, status job.Status) {
-	if status.State == gridclient.StateUnknown || status.Ended() {
+	if status.State == progress.StateUnknown || status.Ended() {
 		return
 	}
 	stewards := c.currentStewards()
@@ -53,7 +53,7 @@ func (c *collector) pushSavedReports(ctx context.Context) error {
 			if u.Pack().Blob.IsZero() {
 				continue
 			}
-			shard := gridclient.ShardOf(*u.Run, u.Index)
+			shard := progress.ShardOf(*u.Run, u.Index)
 			if saved[shard] == nil {
 				saved[shard] = map[jobs.Digest]bool{}
 			}
@@ -68,7 +68,7 @@ func (c *collector) pushSavedReports(ctx context.Context) error {
 	for shard, reports := range saved {
 		maps.DeleteFunc(reports, func(_ jobs.Digest, isSaved bool) bool { return !isSaved })
 		if len(reports) > 0 {
-			err = cmp.Or(err, c.job.Client().PushReports(ctx, shard, slices.Collect(maps.Keys(reports))))
+			err = cmp.Or(err, c.job.Client().Publisher.PushReports(ctx, shard, slices.Collect(maps.Keys(reports))))
 		}
 	}
 	return err

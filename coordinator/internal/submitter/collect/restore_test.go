@@ -8,7 +8,7 @@ import (
 
 	"idlegrid/agent"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 )
 
 // Only the stewards run the first units, and then lose power together. The waiting command has the only copies of their reports.
@@ -25,7 +25,7 @@ func TestSavedResultsDoNotRunAgainUnderNewStewards(t *testing.T) {
 		}
 		var background sync.WaitGroup
 		background.Go(func() {
-			if visited, state, err := stream(g, j, g.T.TempDir()); len(visited) != 12 || state != gridclient.StateDone || err != nil {
+			if visited, state, err := stream(g, j, g.T.TempDir()); len(visited) != 12 || state != progress.StateDone || err != nil {
 				g.T.Errorf("state %q after units %v: %v", state, visited, err)
 			}
 		})

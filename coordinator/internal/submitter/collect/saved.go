@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -15,7 +16,7 @@ import (
 )
 
 // FromFolder is Run for a sealed job whose reports are out of reach. It takes all units from the job's results folder, which may be
-// the sink's own. If that lacks a valid result of a unit, it returns gridclient.ErrKeepersOff and leaves the sink alone.
+// the sink's own. If that lacks a valid result of a unit, it returns progress.ErrKeepersOff and leaves the sink alone.
 func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink) (Result, error) {
 	if err := checkComplete(ctx, j, saved); err != nil {
 		return Result{}, err
@@ -33,7 +34,7 @@ func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sin
 // checkComplete returns an error for the first unit that the folder cannot supply.
 func checkComplete(ctx context.Context, j *job.Job, saved *results.Folder) error {
 	refuse := func(unit uint64, reason string) error {
-		return jobs.WithHint(fmt.Errorf("%w; in the results folder, unit %d %s", gridclient.ErrKeepersOff, unit, reason),
+		return jobs.WithHint(fmt.Errorf("%w; in the results folder, unit %d %s", progress.ErrKeepersOff, unit, reason),
 			"try again when those PCs are on, or submit the job again")
 	}
 	voided, rulings := j.Client().Voided(), j.Rulings()
@@ -59,7 +60,7 @@ func copyUnits(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink
 	for unit := range j.Units() {
 		digest, err := copyUnit(saved, sink, unit)
 		switch _, refused := errors.AsType[sinkError](err); {
-		case ctx.Err() != nil, refused, err != nil && gridclient.IsLocalError(err):
+		case ctx.Err() != nil, refused, err != nil && connection.IsLocalError(err):
 			return result, cmp.Or(context.Cause(ctx), err)
 		case err != nil:
 			r.Rows.Set(results.Row{Unit: unit, Status: ledger.Open, Reason: err.Error()})

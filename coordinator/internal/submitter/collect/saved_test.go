@@ -10,7 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/collect"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/ledger"
@@ -23,11 +23,11 @@ func TestFromFolderAcceptsOnlyListedResults(t *testing.T) {
 		want   error
 	}{
 		"unchanged": {change: func(*results.Folder) error { return nil }},
-		"no longer accepted": {want: gridclient.ErrKeepersOff, change: func(f *results.Folder) error {
+		"no longer accepted": {want: progress.ErrKeepersOff, change: func(f *results.Folder) error {
 			f.Note(results.Row{Unit: 0, Status: ledger.Sealed})
 			return f.Save()
 		}},
-		"another job's result": {want: gridclient.ErrKeepersOff, change: func(f *results.Folder) error {
+		"another job's result": {want: progress.ErrKeepersOff, change: func(f *results.Folder) error {
 			return f.Put(0, &results.Result{Status: ledger.Accepted, Outcome: record.Outcome{Stdout: []byte("foreign")}})
 		}},
 	} {

@@ -141,7 +141,7 @@ func jobWords(ctx context.Context, login *logins.Login) (words []string, err err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
 	const completedJobs = 50
-	recent, err := g.RecentJobs(ctx, completedJobs)
+	recent, err := g.Jobs.RecentJobs(ctx, completedJobs)
 	if err != nil {
 		return nil, err
 	}

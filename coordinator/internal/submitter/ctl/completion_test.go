@@ -11,7 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/node"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 )
 
 // TestCompletionIsQuickAndSilent asks for jobs where the only known peer takes connections and says nothing, as
@@ -40,7 +40,7 @@ func TestCompletionIsQuickAndSilent(t *testing.T) {
 	var out, messages bytes.Buffer
 	started := time.Now()
 	code := Main([]string{"__completeNoDesc", "status", "--config", folder, ""}, nil, &out, &messages)
-	if took := time.Since(started); took < completeTimeout || took >= gridclient.CallTimeout {
+	if took := time.Since(started); took < completeTimeout || took >= connection.CallTimeout {
 		t.Errorf("took %s, expected about %s", took, completeTimeout)
 	}
 	if code != exitDone || out.String() != ":4\n" {

@@ -279,10 +279,8 @@ func (d *desk) addGroup() {
 	operator, err := d.grid.NewUser(peer.Operator, "it").Connect()
 	d.must(err)
 	defer func() { d.must(operator.Close()) }()
-	d.must(operator.CallGroups(d.t.Context(), func(ctx context.Context, groups gridv1.GroupsClient) error {
-		_, err := groups.Add(ctx, change)
-		return err
-	}))
+	_, err = operator.AskCoordinator(d.t.Context(), "a group", gridv1.NewGroupsClient, gridv1.GroupsClient.Add, change)
+	d.must(err)
 }
 
 // revokeWrongPC does what gridcoordinator revoke does.

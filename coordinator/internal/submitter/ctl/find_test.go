@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -45,7 +46,7 @@ func TestFindPeersLooksPastALonelyOne(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
-		if found.MembersSource() != step.asked || gridclient.HasStewards(found.Members()) != step.steward {
+		if found.MembersSource() != step.asked || connection.HasStewards(found.Members()) != step.steward {
 			t.Errorf("%s: asked %s and saw %v", step.name, found.MembersSource(), found.Members())
 		}
 		if err := found.Close(); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/jobfile/jobfiletest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 )
@@ -48,7 +49,7 @@ func TestSubmitGoesWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("input.txt", "as it is!")
-	_, err = g.Submit(t.Context(), build.Payload, gridclient.SourcesOf(build), gridclient.SubmitOptions{})
+	_, err = g.Submitter.Submit(t.Context(), build.Payload, submitting.SourcesOf(build), submitting.Options{})
 	if err == nil || !strings.Contains(err.Error(), "input.txt changed since it was checked") || jobs.HintOf(err) != "submit again" {
 		t.Errorf("got %v with hint %q", err, jobs.HintOf(err))
 	}
@@ -58,26 +59,26 @@ func TestSubmitGoesWrong(t *testing.T) {
 	if build, err = spec.Build(g.ID(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Store.Close(); err != nil {
+	if err := g.Jobs.Store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err = g.Submit(t.Context(), build.Payload, gridclient.SourcesOf(build), gridclient.SubmitOptions{}); err == nil || !strings.Contains(jobs.HintOf(err), "gridctl status "+build.ID().String()) {
+	if _, err = g.Submitter.Submit(t.Context(), build.Payload, submitting.SourcesOf(build), submitting.Options{}); err == nil || !strings.Contains(jobs.HintOf(err), "gridctl status "+build.ID().String()) {
 		t.Errorf("admitted: got %v with hint %q", err, jobs.HintOf(err))
 	}
 	write("input.txt", "not uploaded yet")
 	if build, err = spec.Build(g.ID(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	files, stop := map[jobs.Blob]gridclient.Source{}, sync.OnceValue(oneGrid.StopCoordinator)
+	files, stop := map[jobs.Blob]submitting.Source{}, sync.OnceValue(oneGrid.StopCoordinator)
 	for _, f := range build.Files {
-		files[f.Blob] = gridclient.Source{Open: func() (io.ReadCloser, error) {
+		files[f.Blob] = submitting.Source{Open: func() (io.ReadCloser, error) {
 			if err := stop(); err != nil {
 				t.Error(err)
 			}
 			return f.Open()
 		}}
 	}
-	_, err = g.Submit(t.Context(), build.Payload, files, gridclient.SubmitOptions{})
+	_, err = g.Submitter.Submit(t.Context(), build.Payload, files, submitting.Options{})
 	if err == nil || !strings.HasPrefix(jobs.HintOf(err), "nothing was submitted") {
 		t.Errorf("without the coordinator: got %v with hint %q", err, jobs.HintOf(err))
 	}

@@ -19,7 +19,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -273,7 +273,7 @@ func (g *OneGrid) Token(grant identity.Grant, life time.Duration) string {
 func (g *OneGrid) logIn() (folder string) {
 	g.t.Helper()
 	folder = filepath.Join(g.t.TempDir(), "login")
-	if _, err := gridclient.Enrol(g.t.Context(), folder, g.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
+	if _, err := connection.Enrol(g.t.Context(), folder, g.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
 		g.t.Fatal(err)
 	}
 	return folder

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"idlegrid/agent/stage"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -48,7 +48,7 @@ func CombineSubmitted(j *job.Job) Combiner {
 		if !errors.As(err, &job.MissingFileError{}) {
 			return combined, err
 		}
-		if r, ok := folder.ReadCombined(); ok && j.Ended() == gridclient.StateSealed {
+		if r, ok := folder.ReadCombined(); ok && j.Ended() == progress.StateSealed {
 			return describeCombined(folder, r) // The grid has deleted the program, but its earlier output is here.
 		}
 		return nil, fmt.Errorf("fetch the %w", err)

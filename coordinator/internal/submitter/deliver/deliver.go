@@ -12,7 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/flush"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
@@ -51,7 +51,7 @@ type Hooks struct {
 	// Replay, if set, writes a unit's output in place of results.Folder.CopyOutput; see Exports.Temporary.
 	Replay func(folder *results.Folder, unit uint64, stdout, stderr io.Writer) error
 	// OnChecks is job.VerifyOptions.Progress.
-	OnChecks func(gridclient.Poll)
+	OnChecks func(progress.Poll)
 	// Combine runs the job's combine step. It is nil if there is none, or if the caller wants none.
 	Combine Combiner
 	// Backups saves the user's files before they are replaced. By default, it reports their folder to Notify.
@@ -112,7 +112,7 @@ func (r *Report) Complete() bool {
 func (r *Report) IsFinal(err error) bool {
 	lacksResults := r.Undelivered != nil || r.FailuresWithoutOutput > 0
 	switch {
-	case r.Stage <= Withholding, lacksResults && !(&gridclient.Status{State: r.State}).Ended():
+	case r.Stage <= Withholding, lacksResults && !(&progress.Status{State: r.State}).Ended():
 		return false
 	case r.Stage == Combining:
 		return r.Combined != nil || jobs.KindOf(err) == jobs.Unsupported
@@ -274,7 +274,7 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 			return err
 		}
 	}
-	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, gridclient.ErrKeepersOff) {
+	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, progress.ErrKeepersOff) {
 		return d.fillFromFolder(ctx, sink, err)
 	}
 	if err == nil {

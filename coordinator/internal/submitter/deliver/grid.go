@@ -6,7 +6,8 @@ import (
 	"fmt"
 
 	"idlegrid/coordinator/internal/submitter/collect"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/publish"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/verify"
@@ -23,7 +24,7 @@ func (g Grid) Describe() Description {
 	j := g.Job
 	return Description{
 		Label: j.Label(), Live: j.Ended() == "", Own: j.IsOwn(), Verifies: j.Manifest().VerifyPercent > 0, Partial: j.PartialError(),
-		Sealed: j.Ended() == gridclient.StateSealed, Created: j.Manifest().Created,
+		Sealed: j.Ended() == progress.StateSealed, Created: j.Manifest().Created,
 	}
 }
 
@@ -74,9 +75,9 @@ func (g Grid) Inputs(ctx context.Context) ([]manifest.Input, error) { return g.J
 var ErrNotVerified = errors.New("the job is not verified")
 
 // verifyAsWritten verifies a job as its job.yaml asks.
-func verifyAsWritten(ctx context.Context, j *job.Job, progress func(gridclient.Poll)) (*job.Verification, error) {
+func verifyAsWritten(ctx context.Context, j *job.Job, onPoll func(progress.Poll)) (*job.Verification, error) {
 	m := j.Manifest()
-	v, err := j.Verify(ctx, job.VerifyOptions{Percent: m.VerifyPercent, Tolerance: m.Tolerance, Progress: progress})
+	v, err := j.Verify(ctx, job.VerifyOptions{Percent: m.VerifyPercent, Tolerance: m.Tolerance, Progress: onPoll})
 	if err == nil && v.Verdict != verify.Verified {
 		err = ErrNotVerified
 	}
@@ -87,18 +88,18 @@ func verifyAsWritten(ctx context.Context, j *job.Job, progress func(gridclient.P
 type Sealed struct {
 	Verification *job.Verification // nil if none has ended
 	Verifying    bool              // the error is from the verification
-	Delivery     gridclient.Delivery
+	Delivery     publish.Delivery
 }
 
 // Seal lets the agents delete a job whose results are all safely with its user. With verifyFirst, a job whose job.yaml has the key
 // verify must pass that first. progress may be nil.
-func Seal(ctx context.Context, j *job.Job, verifyFirst bool, progress func(gridclient.Poll)) (s Sealed, err error) {
+func Seal(ctx context.Context, j *job.Job, verifyFirst bool, onPoll func(progress.Poll)) (s Sealed, err error) {
 	id := j.ID().Short()
 	if !j.IsOwn() {
 		return s, jobs.Errorf(jobs.Denied, "job %s is another submitter's, who alone can seal it", id)
 	}
 	if verifyFirst && j.Manifest().VerifyPercent > 0 && j.Ended() == "" {
-		if s.Verification, err = verifyAsWritten(ctx, j, progress); err != nil {
+		if s.Verification, err = verifyAsWritten(ctx, j, onPoll); err != nil {
 			s.Verifying = true
 			return s, explainVerdict(id, s.Verification, err)
 		}

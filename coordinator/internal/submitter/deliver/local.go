@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -46,9 +46,9 @@ func inOneRound(sink collect.Sink, units uint64, p results.Parameters, fill func
 		return collect.Result{}, err
 	}
 	err := errors.Join(fill(round.Rows), sink.End(round))
-	result := collect.Result{Rows: round.Rows, State: gridclient.StateDone}
+	result := collect.Result{Rows: round.Rows, State: progress.StateDone}
 	if round.Rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted }) {
-		result.State = gridclient.StateIncomplete
+		result.State = progress.StateIncomplete
 	}
 	return result, err
 }

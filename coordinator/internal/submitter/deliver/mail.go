@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/notice"
@@ -61,12 +61,12 @@ func sendHeartbeats(ctx context.Context, j *job.Job) (known bool) {
 // counts as seen only at the end of a quick command, because the user of a longer one may have gone home.
 func (d *delivery) deliveredStage(err error, stranded bool, took time.Duration) gridv1.MailStage {
 	isFinal := d.IsFinal(err) || results.IsClosedOutput(err) && !d.options.NoFolder && d.IsFinal(nil)
-	hasOpenUnits := d.State == gridclient.StateHeld || d.State == gridclient.StateRunning
+	hasOpenUnits := d.State == progress.StateHeld || d.State == progress.StateRunning
 	switch {
 	case !isFinal, err == nil && d.Complete() && d.Steps.Seal.IsIntended():
-	case d.State == gridclient.StateDone, d.State == gridclient.StateIncomplete, hasOpenUnits && stranded:
+	case d.State == progress.StateDone, d.State == progress.StateIncomplete, hasOpenUnits && stranded:
 		return gridv1.MailStage_MAIL_STAGE_ENDED
-	case d.State == gridclient.StateHeld && took < heartbeatEvery:
+	case d.State == progress.StateHeld && took < heartbeatEvery:
 		return gridv1.MailStage_MAIL_STAGE_HELD
 	}
 	return gridv1.MailStage_MAIL_STAGE_UNSPECIFIED

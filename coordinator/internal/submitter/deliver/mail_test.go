@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/collect"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func TestDeliveredStage(t *testing.T) {
 	const none, held, ended = gridv1.MailStage_MAIL_STAGE_UNSPECIFIED, gridv1.MailStage_MAIL_STAGE_HELD, gridv1.MailStage_MAIL_STAGE_ENDED
-	complete := collect.Result{State: gridclient.StateDone, Rows: results.NewRows(0)}
+	complete := collect.Result{State: progress.StateDone, Rows: results.NewRows(0)}
 	closedPipe := &fs.PathError{Op: "write", Path: os.Stdout.Name(), Err: syscall.EPIPE}
 	for name, c := range map[string]struct {
 		report   Report
@@ -30,12 +30,12 @@ func TestDeliveredStage(t *testing.T) {
 		"interrupted verifying":   {Report{Stage: Verifying, Result: complete}, context.Canceled, false, none},
 		"piped into head":         {Report{Stage: Exporting, Result: complete, Steps: Steps{Seal: SealSoon}}, closedPipe, false, ended},
 		"head ends the wait":      {Report{Stage: Filling}, closedPipe, false, none},
-		"failed units":            {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateIncomplete}}, nil, false, ended},
-		"results on sleeping PCs": {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateDone, Undelivered: context.Canceled}}, nil, false, none},
-		"still running":           {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateRunning}}, nil, false, none},
-		"held":                    {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateHeld}}, nil, false, held},
-		"stranded":                {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateRunning}}, nil, true, ended},
-		"cancelled":               {Report{Stage: Finished, Result: collect.Result{State: gridclient.StateCancelled}}, nil, true, none},
+		"failed units":            {Report{Stage: Finished, Result: collect.Result{State: progress.StateIncomplete}}, nil, false, ended},
+		"results on sleeping PCs": {Report{Stage: Finished, Result: collect.Result{State: progress.StateDone, Undelivered: context.Canceled}}, nil, false, none},
+		"still running":           {Report{Stage: Finished, Result: collect.Result{State: progress.StateRunning}}, nil, false, none},
+		"held":                    {Report{Stage: Finished, Result: collect.Result{State: progress.StateHeld}}, nil, false, held},
+		"stranded":                {Report{Stage: Finished, Result: collect.Result{State: progress.StateRunning}}, nil, true, ended},
+		"cancelled":               {Report{Stage: Finished, Result: collect.Result{State: progress.StateCancelled}}, nil, true, none},
 	} {
 		if got := (&delivery{Report: &c.report}).deliveredStage(c.err, c.stranded, time.Second); got != c.want {
 			t.Errorf("%s: %v, expected %v", name, got, c.want)

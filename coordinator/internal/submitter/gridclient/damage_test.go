@@ -8,7 +8,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/download"
 )
 
 func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
@@ -18,10 +18,10 @@ func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
 			j.Await(time.Minute)
 			time.Sleep(time.Minute)
 			c, ctx := connect(g), g.T.Context()
-			check(g, c.LoadNamed(ctx, j.ID.String()))
-			job, err := c.Store.Job(j.ID)
+			check(g, c.Jobs.LoadNamed(ctx, j.ID.String()))
+			job, err := c.Jobs.Store.Job(j.ID)
 			check(g, err)
-			tries, err := c.Tries(ctx, job, 0, false)
+			tries, err := c.Progress.Tries(ctx, job, 0, false)
 			check(g, err)
 			pack, intact, damaged := tries[0].From.Pack.Digest, 0, 0
 			for _, holder := range peer.Holders(pack, c.Members(), 3) {
@@ -39,11 +39,11 @@ func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
 				check(g, errors.Join(os.Chmod(file, 0o600), os.WriteFile(file, data, 0o600)))
 				damaged++
 			}
-			o, err := c.Outcome(ctx, job, 0, tries[0])
-			if test.holders == 1 && (err != nil || o.Digest() != tries[0].Outcome) || test.holders > 1 && !errors.As(err, &gridclient.UnfetchedError{}) {
+			o, err := c.Files.Outcome(ctx, job, 0, tries[0])
+			if test.holders == 1 && (err != nil || o.Digest() != tries[0].Outcome) || test.holders > 1 && !errors.As(err, &download.UnfetchedError{}) {
 				g.T.Errorf("%+v, with %d intact copies: %v", test, intact, err)
 			}
-			if errors.Is(err, gridclient.ErrHoldersOff) {
+			if errors.Is(err, download.ErrHoldersOff) {
 				g.T.Errorf("%+v: all PCs are on, but: %v", test, err)
 			}
 		}
@@ -55,10 +55,10 @@ func TestPackOnPCsThatAreOff(t *testing.T) {
 		j := g.Submit(1)
 		j.Await(time.Minute)
 		c, ctx := connect(g), g.T.Context()
-		check(g, c.LoadNamed(ctx, j.ID.String()))
-		job, err := c.Store.Job(j.ID)
+		check(g, c.Jobs.LoadNamed(ctx, j.ID.String()))
+		job, err := c.Jobs.Store.Job(j.ID)
 		check(g, err)
-		tries, err := c.Tries(ctx, job, 0, false)
+		tries, err := c.Progress.Tries(ctx, job, 0, false)
 		check(g, err)
 		for _, m := range g.Agents {
 			m.Cut()
@@ -66,7 +66,7 @@ func TestPackOnPCsThatAreOff(t *testing.T) {
 		for _, after := range []time.Duration{0, 5 * time.Minute} { // At first, the pool still lists them.
 			time.Sleep(after)
 			check(g, c.RefreshPool(ctx))
-			if _, err := c.Outcome(ctx, job, 0, tries[0]); !errors.Is(err, gridclient.ErrHoldersOff) {
+			if _, err := c.Files.Outcome(ctx, job, 0, tries[0]); !errors.Is(err, download.ErrHoldersOff) {
 				g.T.Errorf("after %s: %v", after, err)
 			}
 		}

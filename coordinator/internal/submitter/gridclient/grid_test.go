@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/jobs"
 )
 
@@ -88,10 +89,10 @@ func TestBlobReaderWithSilentHolders(t *testing.T) {
 					g.Machine(holder).Cut()
 				}
 				if test.forStatus {
-					ctx = gridclient.WithoutWaking(ctx)
+					ctx = sleepers.WithoutWaking(ctx)
 				}
 				start := time.Now()
-				data, err := c.BlobReader(ctx, j.ID)(blob)
+				data, err := c.Files.BlobReader(ctx, j.ID)(blob)
 				if took := time.Since(start); err != nil || jobs.DigestOf(data) != blob.Digest || took > 7*time.Second {
 					g.T.Errorf("%d bytes after %s: %v", len(data), took, err)
 				}
@@ -108,7 +109,7 @@ func TestUnchangedLesseesAreNotSentAgain(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			check(g, c.RefreshPool(g.T.Context()))
 			shard := jobs.ShardID{Job: j.ID}
-			reply, err := c.Summary(g.T.Context(), shard, peer.Stewards(shard, c.Members())[0])
+			reply, err := c.Progress.Summary(g.T.Context(), shard, peer.Stewards(shard, c.Members())[0])
 			if err != nil || len(reply.GetLessees()) != lessees || reply.GetSameLessees() != same {
 				g.T.Errorf("expected %d lessees, unchanged %t: %v, %v", lessees, same, reply, err)
 			}

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 )
 
@@ -21,12 +22,12 @@ func TestAnArchivedShardComesFromItsKeepers(t *testing.T) {
 		reports := records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true}
 		newClient := func() (*gridclient.Client, records.Job) {
 			c := connect(g)
-			job, err := c.FindJob(ctx, j.ID.String())
+			job, err := c.Jobs.FindJob(ctx, j.ID.String())
 			check(g, err)
 			return c, job
 		}
 		c, job := newClient()
-		_, err := c.Seal(ctx, job)
+		_, err := c.Publisher.Seal(ctx, job)
 		check(g, err)
 		time.Sleep(15 * time.Minute) // The coordinator archives the job.
 		want, err := keepers[0].Node().Store.Query().IDs(reports)
@@ -40,17 +41,17 @@ func TestAnArchivedShardComesFromItsKeepers(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 
 		c, _ = newClient()
-		if n := len(c.ShardSummary(ctx, reports.Shard).GetKeepers()); n != len(keepers) {
+		if n := len(c.Progress.ShardSummary(ctx, reports.Shard).GetKeepers()); n != len(keepers) {
 			g.T.Fatalf("the tally names %d keepers", n)
 		}
-		if err := c.PullShard(ctx, reports.Shard); !errors.Is(err, gridclient.ErrKeepersOff) {
+		if err := c.Progress.PullShard(ctx, reports.Shard); !errors.Is(err, progress.ErrKeepersOff) {
 			g.T.Errorf("without keepers: %v", err)
 		}
 		keepers[1].Start()
 		g.AwaitPool(peer.Copies + 1)
 		c, _ = newClient()
-		check(g, c.PullShard(ctx, reports.Shard))
-		if got, err := c.Store.Query().IDs(reports); err != nil || len(got) == 0 || !slices.Equal(got, want) {
+		check(g, c.Progress.PullShard(ctx, reports.Shard))
+		if got, err := c.Jobs.Store.Query().IDs(reports); err != nil || len(got) == 0 || !slices.Equal(got, want) {
 			g.T.Errorf("with one keeper: got %v, %v; want %v", got, err, want)
 		}
 	})

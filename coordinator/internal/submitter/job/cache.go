@@ -83,7 +83,7 @@ func (j *Job) CheckCurrent(name string) error {
 
 // supersede keeps the name of a job in which no unit has to run from leading to an earlier job with other units.
 func supersede(ctx context.Context, client *gridclient.Client, selection *Selection) error {
-	earlier, err := client.FindJob(ctx, selection.Plan.Manifest.Name)
+	earlier, err := client.Jobs.FindJob(ctx, selection.Plan.Manifest.Name)
 	if jobs.KindOf(err) == jobs.NotFound {
 		return nil
 	} else if err != nil {

@@ -27,7 +27,7 @@ func (j *Job) Parameters(ctx context.Context) (results.Parameters, error) {
 	default:
 		p, err := j.fetchPlan(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("the units' parameters are unavailable: %w", j.client.ExplainLoss(j.original, err))
+			return nil, fmt.Errorf("the units' parameters are unavailable: %w", j.client.Files.ExplainLoss(j.original, err))
 		}
 		j.parameters = p
 	}
@@ -41,7 +41,7 @@ func (j *Job) Inputs(ctx context.Context) ([]manifest.Input, error) {
 	}
 	p, err := j.fetchPlan(ctx)
 	if err != nil {
-		return nil, j.client.ExplainLoss(j.original, err)
+		return nil, j.client.Files.ExplainLoss(j.original, err)
 	}
 	return slices.Collect(p.AllInputs()), nil
 }
@@ -59,7 +59,7 @@ func (j *Job) inputFinder(ctx context.Context) func(path string) (jobs.Blob, err
 }
 
 func (j *Job) fetchPlan(ctx context.Context) (*plan.Plan, error) {
-	m, read, err := j.client.Contents(ctx, j.original)
+	m, read, err := j.client.Files.Contents(ctx, j.original)
 	if err != nil {
 		return nil, err
 	}
@@ -73,10 +73,10 @@ func (e MissingFileError) Unwrap() error { return e.error }
 
 // Stage returns the original's plan, and a function that fetches its files to this machine.
 func (j *Job) Stage(ctx context.Context) (*plan.Plan, stage.Fetch, error) {
-	return j.client.Stage(ctx, j.original, func(ctx context.Context, b jobs.Blob) (string, error) {
-		if err := j.client.FetchFile(ctx, j.ID(), b); err != nil {
+	return j.client.Files.Stage(ctx, j.original, func(ctx context.Context, b jobs.Blob) (string, error) {
+		if err := j.client.Files.FetchFile(ctx, j.ID(), b); err != nil {
 			return "", MissingFileError{err}
 		}
-		return j.client.Blobs.Path(b.Digest)
+		return j.client.Files.Blobs.Path(b.Digest)
 	})
 }

@@ -11,7 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/download"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
@@ -61,7 +63,7 @@ type fetcher struct {
 	tried map[int][]ledger.ReportRef // the reports whose pack did not supply a unit
 
 	ended   string       // see Job.Ended
-	voided  []jobs.KeyID // see gridclient.Client.Voided
+	voided  []jobs.KeyID // see connection.Conn.Voided
 	rulings Rulings
 
 	space, deliveries *semaphore.Weighted
@@ -83,7 +85,7 @@ func (j *Job) Fetch(ctx context.Context, w *Window, to Receiver) ([]results.Row,
 	}
 	var wanted []int
 	var err error
-	f.key, err = j.client.KeyOf(j.original)
+	f.key, err = j.client.Jobs.KeyOf(j.original)
 	for i := range w.Units {
 		if w.Units[i].Run == nil {
 			err = f.restore(ctx, i, err)
@@ -174,7 +176,7 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		return true
 	case u.Status == ledger.Dead:
 		row.Reason = "it did not get done before the job ended"
-	case f.ended == gridclient.StateSealed:
+	case f.ended == progress.StateSealed:
 		row.Status, row.Reason = ledger.Sealed, sealedReason
 	}
 	return false
@@ -186,9 +188,9 @@ func (f *fetcher) fetchUnits(ctx context.Context, wanted []int) error {
 		p := f.Units[i].Pack()
 		packs[p] = append(packs[p], i)
 	}
-	transfers := make(map[Pack]*gridclient.Transfer, len(packs))
+	transfers := make(map[Pack]*connection.Transfer, len(packs))
 	for p := range packs {
-		transfers[p] = f.job.client.Downloads.Expect(p.Blob.Size)
+		transfers[p] = f.job.client.Files.Downloads.Expect(p.Blob.Size)
 		defer transfers[p].End()
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -200,19 +202,19 @@ func (f *fetcher) fetchUnits(ctx context.Context, wanted []int) error {
 }
 
 // fetchPack delivers units that are in the same pack.
-func (f *fetcher) fetchPack(ctx context.Context, wanted []int, counted *gridclient.Transfer) error {
+func (f *fetcher) fetchPack(ctx context.Context, wanted []int, counted *connection.Transfer) error {
 	first := f.Units[wanted[0]]
 	weight := min(first.From.Pack.Size, packSpace)
 	if err := f.space.Acquire(ctx, weight); err != nil {
 		return err
 	}
 	defer f.space.Release(weight)
-	err := f.job.client.WithPack(ctx, *first.Run, first.From, counted, func(pack *gridclient.ResultPack) error { return f.putAll(ctx, pack, wanted) })
+	err := f.job.client.Files.WithPack(ctx, *first.Run, first.From, counted, func(pack *download.ResultPack) error { return f.putAll(ctx, pack, wanted) })
 	return f.skip(ctx, err, wanted...)
 }
 
 // putAll delivers the units of a pack. One pack may hold thousands, so several goroutines share them.
-func (f *fetcher) putAll(ctx context.Context, pack *gridclient.ResultPack, wanted []int) error {
+func (f *fetcher) putAll(ctx context.Context, pack *download.ResultPack, wanted []int) error {
 	var group errgroup.Group
 	for units := range slices.Chunk(wanted, (len(wanted)+parallelUnits-1)/parallelUnits) {
 		group.Go(func() error {
@@ -231,7 +233,7 @@ func (f *fetcher) putAll(ctx context.Context, pack *gridclient.ResultPack, wante
 	return group.Wait()
 }
 
-func (f *fetcher) put(pack *gridclient.ResultPack, i int) error {
+func (f *fetcher) put(pack *download.ResultPack, i int) error {
 	u := &f.Units[i]
 	outcome, digest, err := pack.Outcome(u.Index, u.Outcome)
 	if err != nil {
@@ -283,10 +285,10 @@ func (f *fetcher) saveForReuse(i int, result *results.Result) error {
 
 // skip records why units were not delivered. It returns the error if that has to end the whole fetch.
 func (f *fetcher) skip(ctx context.Context, err error, units ...int) error {
-	if err == nil || ctx.Err() != nil || gridclient.IsLocalError(err) {
+	if err == nil || ctx.Err() != nil || connection.IsLocalError(err) {
 		return err
 	}
-	unfetched := errors.As(err, &gridclient.UnfetchedError{})
+	unfetched := errors.As(err, &download.UnfetchedError{})
 	for _, i := range units {
 		u := &f.Units[i]
 		u.refused = u.refused || errors.As(err, &refusedError{})
@@ -300,11 +302,11 @@ func (f *fetcher) skip(ctx context.Context, err error, units ...int) error {
 // absenceOf classifies the error of a pack that could not be read.
 func absenceOf(err error) results.Absence {
 	switch {
-	case errors.Is(err, gridclient.ErrEvicted) && jobs.KindOf(err) == jobs.NotFound:
+	case errors.Is(err, download.ErrEvicted) && jobs.KindOf(err) == jobs.NotFound:
 		return results.Evicted
-	case errors.Is(err, gridclient.ErrEvicted):
+	case errors.Is(err, download.ErrEvicted):
 		return results.MaybeEvicted
-	case errors.Is(err, gridclient.ErrHoldersOff):
+	case errors.Is(err, download.ErrHoldersOff):
 		return results.Offline
 	}
 	return 0

@@ -10,7 +10,8 @@ import (
 
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/download"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
@@ -110,7 +111,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	p.add(jobs.Digest{1}, record.EncodePack(nil))
 	bad("no outcome")
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{2}, Size: 5}}})
-	bad(gridclient.ErrHoldersOff.Error())
+	bad(download.ErrHoldersOff.Error())
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{3}, Size: manifest.MaxFile + 1}}})
 	bad("expected at most")
 	p.addFiles("good", "too")
@@ -156,7 +157,7 @@ func TestOwnFaultEndsFetching(t *testing.T) {
 	folder := p.open(filepath.Join(t.TempDir(), "results"))
 	_ = folder.Close() // as if the disk were gone
 	err := p.fetchInto(folder)
-	if err == nil || !gridclient.IsLocalError(err) {
+	if err == nil || !connection.IsLocalError(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -174,7 +175,7 @@ func (p *packs) report(author *identity.Identity, outcome record.Outcome, pack [
 // look reads the first n units from the ledger.
 func (p *packs) look(n uint64) {
 	p.t.Helper()
-	err := p.Store.WithLedger(jobs.ShardID{Job: p.job.ID}, func(l *ledger.Ledger) {
+	err := p.Jobs.Store.WithLedger(jobs.ShardID{Job: p.job.ID}, func(l *ledger.Ledger) {
 		p.units = nil
 		for u := range n {
 			p.units = append(p.units, l.Unit(u, time.Now()))

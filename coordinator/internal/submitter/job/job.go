@@ -53,7 +53,7 @@ func newJob(client *gridclient.Client, run records.Job, o Options) *Job {
 
 // Open finds a job by a prefix of its ID, or by its name, which means the newest job of that name.
 func Open(ctx context.Context, client *gridclient.Client, name string, o Options) (*Job, error) {
-	found, err := client.FindJob(ctx, name)
+	found, err := client.Jobs.FindJob(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func Open(ctx context.Context, client *gridclient.Client, name string, o Options
 
 // OpenAll is Open for several names. It returns each job once.
 func OpenAll(ctx context.Context, client *gridclient.Client, names []string, o Options) (list []*Job, err error) {
-	found, err := client.FindJobs(ctx, names)
+	found, err := client.Jobs.FindJobs(ctx, names)
 	for _, run := range found {
 		list = append(list, Of(client, run, o))
 	}
@@ -76,7 +76,7 @@ func Of(client *gridclient.Client, run records.Job, o Options) *Job {
 	}
 	j := newJob(client, run, o)
 	if r := run.Manifest.Rerun; r != nil {
-		if original, err := client.Store.Job(r.Of); err == nil && IsRetryOf(run, original) {
+		if original, err := client.Jobs.Store.Job(r.Of); err == nil && IsRetryOf(run, original) {
 			j.original = original
 		}
 	}
@@ -115,7 +115,7 @@ func (j *Job) Selected() records.Job { return j.selected }
 func (j *Job) IsRetry() bool { return j.selected.ID != j.original.ID }
 
 // Runs returns the original, followed by its known retries, oldest first.
-func (j *Job) Runs() []records.Job { return j.runsAmong(j.client.Store.UnarchivedJobs()) }
+func (j *Job) Runs() []records.Job { return j.runsAmong(j.client.Jobs.Store.UnarchivedJobs()) }
 
 func (j *Job) runsAmong(known []records.Job) []records.Job {
 	runs := []records.Job{j.original}
@@ -165,14 +165,16 @@ func (j *Job) IsOwn() bool { return j.original.Manifest.Submitter == j.client.ID
 
 // IsHeld reports whether a person has put the job on hold.
 func (j *Job) IsHeld() bool {
-	original, err := j.client.Store.Job(j.ID()) // An error means that the job has expired.
+	original, err := j.client.Jobs.Store.Job(j.ID()) // An error means that the job has expired.
 	return err == nil && original.Control().Held
 }
 
 // Ended returns the state in which the job has ended as a whole, or "" while it is live.
 func (j *Job) Ended() string { return j.endOf(j.original) }
 
-func (j *Job) endOf(run records.Job) string { return j.client.Ended(run.ID, run.Manifest.Expires) }
+func (j *Job) endOf(run records.Job) string {
+	return j.client.Progress.Ended(run.ID, run.Manifest.Expires)
+}
 
 // liveRuns returns those of the runs that have not ended.
 func (j *Job) liveRuns(runs []records.Job) []records.Job {
@@ -185,7 +187,7 @@ func (j *Job) CheckReadable() error {
 	if j.reuseErr != nil && j.original.Manifest.IsSubset() { // Otherwise the grid has all results.
 		return j.reuseErr
 	}
-	return j.client.CheckReadable(j.original)
+	return j.client.Jobs.CheckReadable(j.original)
 }
 
 // Label returns the label of the job's results folder.

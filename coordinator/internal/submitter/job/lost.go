@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer/blobs"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
@@ -21,7 +21,7 @@ func (f *fetcher) reportLost(ctx context.Context) {
 		if !f.rows[i].Unavailable() {
 			continue
 		}
-		shard := gridclient.ShardOf(*f.Units[i].Run, f.Units[i].Index)
+		shard := progress.ShardOf(*f.Units[i].Run, f.Units[i].Index)
 		if missing[shard] == nil {
 			missing[shard] = map[jobs.Digest][]int{}
 		}
@@ -31,7 +31,7 @@ func (f *fetcher) reportLost(ctx context.Context) {
 	}
 	for shard, packs := range missing {
 		for batch := range slices.Chunk(slices.Collect(maps.Keys(packs)), blobs.MaxHave) {
-			for _, pack := range f.job.client.Recheck(ctx, shard, batch) {
+			for _, pack := range f.job.client.Progress.Recheck(ctx, shard, batch) {
 				for _, i := range packs[pack] {
 					f.rows[i].Reason, f.rows[i].Absence = lostReason, results.Lost
 				}

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 )
 
@@ -15,7 +16,7 @@ import (
 type Monitor struct {
 	client   *gridclient.Client
 	all      bool // it follows all of the user's jobs, and wakes no PC
-	follower *gridclient.Follower
+	follower *progress.Follower
 	recounts map[jobs.JobID]recount
 
 	mu   sync.Mutex // guards list, which the poll loop extends
@@ -24,19 +25,19 @@ type Monitor struct {
 
 // recount is the exact status of a job that is over, and the number of runs that it had then.
 type recount struct {
-	status gridclient.Status
+	status progress.Status
 	runs   int
 }
 
 // Watch returns a monitor of some jobs of a client.
 func Watch(client *gridclient.Client, list []*Job) *Monitor {
-	return &Monitor{client: client, list: list, follower: client.NewFollower(), recounts: map[jobs.JobID]recount{}}
+	return &Monitor{client: client, list: list, follower: client.Progress.NewFollower(), recounts: map[jobs.JobID]recount{}}
 }
 
 // WatchAll returns a monitor of all of the user's jobs, including those that are submitted later. It lists each retry separately
 // as well.
 func WatchAll(ctx context.Context, client *gridclient.Client) (*Monitor, error) {
-	if err := client.LoadAllJobs(ctx); err != nil {
+	if err := client.Jobs.LoadAllJobs(ctx); err != nil {
 		return nil, err
 	}
 	m := Watch(client, nil)
@@ -56,7 +57,7 @@ func (m *Monitor) Jobs() []*Job {
 		opened[j.selected.ID] = j
 	}
 	m.list = nil
-	for _, run := range m.client.Store.UnarchivedJobs() {
+	for _, run := range m.client.Jobs.Store.UnarchivedJobs() {
 		if opened[run.ID] == nil {
 			opened[run.ID] = Of(m.client, run, Options{KeepRetry: true})
 		}
@@ -67,7 +68,7 @@ func (m *Monitor) Jobs() []*Job {
 
 // runs returns the manifests to poll, each once.
 func (m *Monitor) runs() (runs []records.Job) {
-	retries, seen := onlyReruns(m.client.Store.UnarchivedJobs()), map[jobs.JobID]bool{}
+	retries, seen := onlyReruns(m.client.Jobs.Store.UnarchivedJobs()), map[jobs.JobID]bool{}
 	for _, j := range m.Jobs() {
 		for _, run := range j.selectedAmong(retries) {
 			if !seen[run.ID] {
@@ -83,8 +84,8 @@ func onlyReruns(runs []records.Job) []records.Job {
 }
 
 // statusesFrom divides a poll among the jobs. A job that was submitted after the poll is left out.
-func (m *Monitor) statusesFrom(ctx context.Context, poll gridclient.Poll) (all []Status) {
-	polled := make(map[jobs.JobID]gridclient.Status, len(poll.Runs))
+func (m *Monitor) statusesFrom(ctx context.Context, poll progress.Poll) (all []Status) {
+	polled := make(map[jobs.JobID]progress.Status, len(poll.Runs))
 	for _, s := range poll.Statuses {
 		polled[s.Job] = s
 	}
@@ -93,7 +94,7 @@ func (m *Monitor) statusesFrom(ctx context.Context, poll gridclient.Poll) (all [
 		if _, ok := polled[j.selected.ID]; !ok {
 			continue
 		}
-		own := gridclient.Poll{At: poll.At, Runs: j.selectedAmong(retries), Unreachable: poll.Unreachable}
+		own := progress.Poll{At: poll.At, Runs: j.selectedAmong(retries), Unreachable: poll.Unreachable}
 		for _, run := range own.Runs {
 			own.Statuses = append(own.Statuses, polled[run.ID])
 		}
@@ -118,7 +119,7 @@ func (m *Monitor) exact(ctx context.Context, s Status) Status {
 
 // Poll returns the current status of the jobs.
 func (m *Monitor) Poll(ctx context.Context) []Status {
-	poll := gridclient.Poll{At: time.Now()}
+	poll := progress.Poll{At: time.Now()}
 	statuses := m.follower.Poll(ctx, func() []records.Job {
 		poll.Runs = m.runs()
 		return poll.Runs
@@ -129,12 +130,12 @@ func (m *Monitor) Poll(ctx context.Context) []Status {
 	return m.statusesFrom(ctx, poll)
 }
 
-// Refusal returns gridclient.Poll.Refusal as of the last call of Poll.
+// Refusal returns progress.Poll.Refusal as of the last call of Poll.
 func (m *Monitor) Refusal() error { return m.follower.Refusal() }
 
 // Await calls show after each poll, until no more units of the jobs will run. It returns their last status. show may be nil.
 func (m *Monitor) Await(ctx context.Context, show func([]Status) error) (all []Status, err error) {
-	err = m.client.Await(ctx, gridclient.WatchOptions{Runs: m.runs, Passive: m.all}, func(poll gridclient.Poll) (over bool, err error) {
+	err = m.client.Progress.Await(ctx, progress.WatchOptions{Runs: m.runs, Passive: m.all}, func(poll progress.Poll) (over bool, err error) {
 		if all = m.statusesFrom(ctx, poll); ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
@@ -148,19 +149,19 @@ func (m *Monitor) Await(ctx context.Context, show func([]Status) error) (all []S
 
 // Await waits until no more units of the job will run.
 func (j *Job) Await(ctx context.Context) error {
-	return j.client.Await(ctx, gridclient.WatchOptions{Runs: j.Runs}, func(poll gridclient.Poll) (bool, error) { return poll.Over(), nil })
+	return j.client.Progress.Await(ctx, progress.WatchOptions{Runs: j.Runs}, func(poll progress.Poll) (bool, error) { return poll.Over(), nil })
 }
 
 // Subscription receives the polls of one job. The caller closes it.
 type Subscription struct {
-	*gridclient.Watch
+	*progress.Watch
 	job *Job
 }
 
-// Subscribe subscribes to the polls of all runs. See gridclient.WatchOptions for prompt.
+// Subscribe subscribes to the polls of all runs. See progress.WatchOptions for prompt.
 func (j *Job) Subscribe(prompt bool) Subscription {
-	return Subscription{j.client.Watch(gridclient.WatchOptions{Runs: j.Runs, Prompt: prompt}), j}
+	return Subscription{j.client.Progress.Watch(progress.WatchOptions{Runs: j.Runs, Prompt: prompt}), j}
 }
 
 // Status returns the job's status according to one of the polls.
-func (s Subscription) Status(poll gridclient.Poll) Status { return s.job.statusFrom(poll) }
+func (s Subscription) Status(poll progress.Poll) Status { return s.job.statusFrom(poll) }

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -62,7 +63,7 @@ func (j *Job) Retry(ctx context.Context, limits Limits) (admitted []records.Job,
 
 // inheritControl reloads the job, and passes on a hold or priority that it was given while its retries were being submitted.
 func (j *Job) inheritControl(ctx context.Context, retries []records.Job) error {
-	original, err := j.client.ReloadJob(ctx, j.original)
+	original, err := j.client.Publisher.ReloadJob(ctx, j.original)
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (j *Job) inheritControl(ctx context.Context, retries []records.Job) error {
 		if have := retry.Control(); have.Held == want.Held && have.Priority == want.Priority {
 			continue
 		}
-		if err := j.client.ChangeControl(ctx, retry.ID, func(c *record.Control) { c.Held, c.Priority = want.Held, want.Priority }); err != nil {
+		if err := j.client.Publisher.ChangeControl(ctx, retry.ID, func(c *record.Control) { c.Held, c.Priority = want.Held, want.Priority }); err != nil {
 			return err
 		}
 	}
@@ -81,7 +82,7 @@ func (j *Job) inheritControl(ctx context.Context, retries []records.Job) error {
 // currentRuns is Runs with the original's latest known settings.
 func (j *Job) currentRuns() (runs []records.Job, err error) {
 	runs = j.Runs()
-	runs[0], err = j.client.Store.Job(j.ID())
+	runs[0], err = j.client.Jobs.Store.Job(j.ID())
 	return runs, err
 }
 
@@ -106,22 +107,22 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	}
 	template := rerunTemplate(runs, retrySuffix)
 	limits.apply(template, runs[len(runs)-1].Manifest)
-	if err := j.client.FitDefaultLimits(ctx, template); err != nil { // The operator may have changed the maximums.
+	if err := preflight.FitDefaultLimits(ctx, j.client.Conn, template); err != nil { // The operator may have changed the maximums.
 		return nil, err
 	}
 	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(j.ID(), units) })
 	if err != nil {
 		return nil, err
 	}
-	files, err := j.client.SourcesInPool(ctx, j.original)
+	files, err := submitting.SourcesInPool(ctx, j.client.Files, j.original)
 	if err != nil {
 		return nil, err
 	}
 	for _, payload := range payloads {
-		if _, err := j.client.Submit(ctx, payload, files, gridclient.SubmitOptions{KnownRuns: runs}); err != nil {
+		if _, err := j.client.Submitter.Submit(ctx, payload, files, submitting.Options{KnownRuns: runs}); err != nil {
 			return admitted, err
 		}
-		retry, err := j.client.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
+		retry, err := j.client.Jobs.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
 		if err != nil {
 			return admitted, err
 		}

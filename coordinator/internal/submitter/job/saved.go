@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -99,11 +99,11 @@ func (r Rulings) Reject(number uint64, saved jobs.Digest) (bool, error) {
 			continue
 		}
 		var ruled jobs.Digest
-		if err := j.client.Store.WithLedger(gridclient.ShardOf(run, index), func(l *ledger.Ledger) { ruled = l.RuledOutcome(index) }); err != nil {
+		if err := j.client.Jobs.Store.WithLedger(progress.ShardOf(run, index), func(l *ledger.Ledger) { ruled = l.RuledOutcome(index) }); err != nil {
 			return false, err
 		}
 		if !ruled.IsZero() {
-			key, err := j.client.KeyOf(j.original)
+			key, err := j.client.Jobs.KeyOf(j.original)
 			return err == nil && ruled != key.ReportedDigest(jobs.UnitID{Job: run.ID, Unit: index}, saved), err
 		}
 	}

@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs/ledger"
@@ -14,14 +15,14 @@ import (
 
 // Status is the state of a job. The embedded counts cover all selected runs and the reused results, and count each unit once.
 type Status struct {
-	gridclient.Status
+	progress.Status
 	Of   *Job
-	Runs gridclient.Poll // each selected run by itself
+	Runs progress.Poll // each selected run by itself
 }
 
 // Document is a Status in JSON. Its own fields count one manifest, as they always have, and Total counts the whole job.
 type Document struct {
-	gridclient.Status
+	progress.Status
 	Total    Total         `json:"total"`
 	RunTimes timing.Report `json:"run_times,omitzero"` // of the whole job
 }
@@ -49,12 +50,12 @@ func (s *Status) Document() Document {
 
 // Active returns the first run that still has units to run, or else the first run.
 func (s *Status) Active() records.Job {
-	return s.Runs.Runs[max(0, slices.IndexFunc(s.Runs.Statuses, func(run gridclient.Status) bool { return !run.Over() }))]
+	return s.Runs.Runs[max(0, slices.IndexFunc(s.Runs.Statuses, func(run progress.Status) bool { return !run.Over() }))]
 }
 
 // Explanation asks the coordinator what keeps agents from the active run.
 func (s *Status) Explanation(ctx context.Context) (why.Explanation, error) {
-	all, err := s.Of.client.Explanations(ctx, []records.Job{s.Active()})
+	all, err := waiting.Explanations(ctx, s.Of.client.Conn, []records.Job{s.Active()})
 	if err != nil {
 		return why.Explanation{}, err
 	}
@@ -71,33 +72,33 @@ func (j *Job) selectedReused() uint64 {
 // Merge returns the counts of an original together with its retries, which follow it in runs.
 //
 // It has only the runs' counts, and not their units. It therefore misses the results of a retry that has ended before its original.
-func Merge(runs []gridclient.Status) gridclient.Status {
+func Merge(runs []progress.Status) progress.Status {
 	s := runs[0]
-	if len(runs) == 1 || s.Ended() || s.State == gridclient.StateUnknown {
+	if len(runs) == 1 || s.Ended() || s.State == progress.StateUnknown {
 		return s
 	}
-	held := s.Open == 0 || s.State == gridclient.StateHeld
+	held := s.Open == 0 || s.State == progress.StateHeld
 	s.FailedRuns = runs[len(runs)-1].FailedRuns // Earlier failures have been dealt with.
 	for _, retry := range runs[1:] {
 		if retry.Ended() {
 			continue
 		}
-		if retry.State == gridclient.StateUnknown {
-			s.State = gridclient.StateUnknown
+		if retry.State == progress.StateUnknown {
+			s.State = progress.StateUnknown
 			return s
 		}
-		held = held && (retry.Open == 0 || retry.State == gridclient.StateHeld)
+		held = held && (retry.Open == 0 || retry.State == progress.StateHeld)
 		addRetry(&s, retry)
 	}
 	s.Open = min(s.Open, s.Units)
 	setCounts(&s, min(s.Accepted, s.Units-s.Open), s.Open)
 	if s.Open > 0 && held {
-		s.State = gridclient.StateHeld
+		s.State = progress.StateHeld
 	}
 	return s
 }
 
-func addRetry(s *gridclient.Status, retry gridclient.Status) {
+func addRetry(s *progress.Status, retry progress.Status) {
 	s.Accepted, s.Open, s.Lent = s.Accepted+retry.Accepted, s.Open+retry.Open, s.Lent+retry.Lent
 	s.Differs, s.Offline = s.Differs+retry.Differs, s.Offline+retry.Offline
 	s.CPU, s.Spent = s.CPU+retry.CPU, s.Spent+retry.Spent
@@ -108,21 +109,21 @@ func addRetry(s *gridclient.Status, retry gridclient.Status) {
 }
 
 // setCounts derives the state from counts. The remaining units have failed.
-func setCounts(s *gridclient.Status, accepted, open uint64) {
+func setCounts(s *progress.Status, accepted, open uint64) {
 	s.Accepted, s.Open = accepted, open
 	s.Failed = s.Units - s.Accepted - s.Open
 	switch {
 	case s.Open > 0:
-		s.State = gridclient.StateRunning
+		s.State = progress.StateRunning
 	case s.Accepted == s.Units:
-		s.State = gridclient.StateDone
+		s.State = progress.StateDone
 	default:
-		s.State = gridclient.StateIncomplete
+		s.State = progress.StateIncomplete
 	}
 }
 
 // statusFrom returns the job's status after a poll of its selected runs.
-func (j *Job) statusFrom(runs gridclient.Poll) Status {
+func (j *Job) statusFrom(runs progress.Poll) Status {
 	s := Status{Status: Merge(runs.Statuses), Of: j, Runs: runs}
 	s.Units, s.Accepted = s.Units+j.selectedReused(), s.Accepted+j.selectedReused()
 	return s
@@ -152,10 +153,10 @@ func Statuses(ctx context.Context, list []*Job) []Status {
 	}
 	client := list[0].client
 	m := Watch(client, list)
-	poll := gridclient.Poll{Runs: m.runs()}
-	poll.Statuses = client.Statuses(ctx, poll.Runs)
+	poll := progress.Poll{Runs: m.runs()}
+	poll.Statuses = client.Progress.Statuses(ctx, poll.Runs)
 	for i, run := range poll.Runs {
-		client.Settle(ctx, run, &poll.Statuses[i])
+		client.Progress.Settle(ctx, run, &poll.Statuses[i])
 	}
 	return m.statusesFrom(ctx, poll)
 }
@@ -165,11 +166,11 @@ func Explain(ctx context.Context, all []Status) {
 	if len(all) == 0 {
 		return
 	}
-	var poll gridclient.Poll
+	var poll progress.Poll
 	for _, s := range all {
 		poll.Runs, poll.Statuses = append(poll.Runs, s.Runs.Runs...), append(poll.Statuses, s.Runs.Statuses...)
 	}
-	all[0].Of.client.Explain(ctx, poll.Runs, poll.Statuses)
+	waiting.Explain(ctx, all[0].Of.client.Conn, all[0].Of.client.Files, poll.Runs, poll.Statuses)
 	for i := range all {
 		s := &all[i]
 		s.Runs.Statuses, poll.Statuses = poll.Statuses[:len(s.Runs.Runs)], poll.Statuses[len(s.Runs.Runs):]

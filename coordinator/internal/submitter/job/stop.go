@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -14,7 +14,7 @@ func (j *Job) CurrentUnits(ctx context.Context, numbers []uint64) (map[uint64]Un
 	if err := j.checkNumber(slices.Max(numbers)); err != nil {
 		return nil, err
 	}
-	if gridclient.HasStewards(j.client.Members()) {
+	if connection.HasStewards(j.client.Members()) {
 		if err := j.PullRange(ctx, slices.Min(numbers), slices.Max(numbers)+1); err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (j *Job) StopUnits(ctx context.Context, units map[uint64]Unit) (anyWaits bo
 			continue
 		}
 		slices.Sort(byRun[run.ID])
-		waits, err := j.client.StopUnits(ctx, run, byRun[run.ID])
+		waits, err := j.client.Publisher.StopUnits(ctx, run, byRun[run.ID])
 		if err != nil {
 			return false, err
 		}

@@ -9,6 +9,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -32,7 +34,7 @@ type SubmitOptions struct {
 	Announce func(sent.Description)
 	// Upload runs the upload of a job with this ID and public manifest.
 	Upload func(id jobs.JobID, m *manifest.Manifest, upload func() error) error
-	// Withdraw is that of gridclient.SubmitOptions.
+	// Withdraw is that of submitting.Options.
 	Withdraw bool
 }
 
@@ -63,7 +65,7 @@ type submission struct {
 	client  *gridclient.Client
 	options SubmitOptions
 	group   *gridv1.GroupState
-	limits  gridclient.Limits
+	limits  preflight.Limits
 }
 
 // Submit submits a draft. It asks the coordinator for its limits, the job's group and the pool's platforms before it
@@ -74,13 +76,13 @@ func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o Su
 			"use a submitter's login, with --context in gridctl; gridctl context lists yours")
 	}
 	s := &submission{client: client, options: o}
-	if s.group, err = client.GroupOf(ctx, &d.Spec.Job); err != nil {
+	if s.group, err = preflight.GroupOf(ctx, client.Conn, &d.Spec.Job); err != nil {
 		return nil, err
 	}
 	if o.Select == nil || !d.Spec.Job.Reuses() {
-		s.limits, err = client.CheckSize(ctx, &d.Spec.Recipe)
+		s.limits, err = preflight.CheckSize(ctx, client.Conn, &d.Spec.Recipe)
 	} else { // Only some of the files may be sent.
-		s.limits, err = client.Limits(ctx)
+		s.limits, err = preflight.AskLimits(ctx, client.Conn)
 	}
 	if err != nil {
 		return nil, err
@@ -113,16 +115,16 @@ func Submit(ctx context.Context, client *gridclient.Client, d *draft.Draft, o Su
 }
 
 func (s *submission) build(ctx context.Context, d *draft.Draft) (*upload.Build, error) {
-	if err := d.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
+	if err := d.CoverPlatforms(ctx, preflight.PackagePlatforms(s.client.Conn)); err != nil {
 		return nil, err
 	}
 	if warning := s.limits.Fit(&d.Spec.Recipe); warning != "" {
 		s.options.Notify(notice.Warningf("%s", warning))
 	}
-	if err := s.client.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
+	if err := s.client.Jobs.LoadNewest(ctx, d.Spec.Job.Name); err != nil {
 		return nil, err
 	}
-	created := s.client.CreationTime(d.Spec.Job.Name)
+	created := s.client.Submitter.CreationTime(d.Spec.Job.Name)
 	d.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
 	var build *upload.Build
 	if err := s.options.Read("reading the job's files", func() (err error) {
@@ -140,14 +142,14 @@ func (s *submission) upload(ctx context.Context, changed *upload.Build, review *
 	if s.group != nil {
 		action = "encrypting the job's files"
 	}
-	var final gridclient.Submission
+	var final submitting.Submission
 	if err := o.Read(action, func() (err error) {
 		final, err = s.finalBuild(ctx, changed)
 		return err
 	}); err != nil {
 		return err
 	}
-	for _, warning := range gridclient.GroupWarnings(s.group) {
+	for _, warning := range preflight.GroupWarnings(s.group) {
 		o.Notify(notice.Warningf("%s", warning))
 	}
 	if review != nil { // It is saved first, because the process may be killed at any moment of the upload.
@@ -156,7 +158,7 @@ func (s *submission) upload(ctx context.Context, changed *upload.Build, review *
 		}
 	}
 	err = o.Upload(final.ID(), final.Manifest, func() (err error) {
-		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
+		s.Reply, err = s.client.Submitter.Submit(ctx, final.Payload, submitting.SourcesOf(final.Build), submitting.Options{Withdraw: o.Withdraw})
 		return err
 	})
 	if err := final.RemoveFiles(); err != nil {
@@ -170,7 +172,7 @@ func (s *submission) upload(ctx context.Context, changed *upload.Build, review *
 
 // open sets Job. It knows the job's parameters and reused results without fetching or loading them.
 func (s *submission) open(id jobs.JobID) error {
-	run, err := s.client.Store.Job(id)
+	run, err := s.client.Jobs.Store.Job(id)
 	if err != nil {
 		return err
 	}
@@ -185,8 +187,8 @@ func (s *submission) open(id jobs.JobID) error {
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
-func (s *submission) finalBuild(ctx context.Context, changed *upload.Build) (gridclient.Submission, error) {
-	final, err := s.client.ForSubmission(ctx, changed, s.group)
+func (s *submission) finalBuild(ctx context.Context, changed *upload.Build) (submitting.Submission, error) {
+	final, err := s.client.Submitter.ForSubmission(ctx, changed, s.group)
 	if err != nil || s.Selection == nil {
 		return final, err
 	}

@@ -82,7 +82,7 @@ func TestNameMeansTheLastJobOfAFastSeries(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			last, err := submitSame(g, submitter)
 			check(g, err)
-			if found, err := reader.FindJob(g.T.Context(), "same"); err != nil || found.ID != last.Job.ID() {
+			if found, err := reader.Jobs.FindJob(g.T.Context(), "same"); err != nil || found.ID != last.Job.ID() {
 				g.T.Fatalf("after submission %d: found %s, expected %s: %v", i, found.ID.Short(), last.Job.ID().Short(), err)
 			}
 		}

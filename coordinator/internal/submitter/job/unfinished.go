@@ -9,7 +9,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/timing"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -53,13 +53,13 @@ func (j *Job) Unfinished(ctx context.Context, most int) (all Unfinished, _ error
 	var mu sync.Mutex // guards all
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelListings)
-	for _, run := range j.liveRuns(j.selectedAmong(j.client.Store.UnarchivedJobs())) {
-		if current, err := j.client.Store.Job(run.ID); err == nil { // It may have newer Stop records. An error means that it has just expired.
+	for _, run := range j.liveRuns(j.selectedAmong(j.client.Jobs.Store.UnarchivedJobs())) {
+		if current, err := j.client.Jobs.Store.Job(run.ID); err == nil { // It may have newer Stop records. An error means that it has just expired.
 			run = current
 		}
 		for shard := range run.Manifest.Shards() {
 			group.Go(func() error {
-				list, err := j.client.UnfinishedUnits(ctx, run, shard, most)
+				list, err := j.client.Progress.UnfinishedUnits(ctx, run, shard, most)
 				mu.Lock()
 				defer mu.Unlock()
 				j.mergeUnfinished(&all, run, list, most)
@@ -71,7 +71,7 @@ func (j *Job) Unfinished(ctx context.Context, most int) (all Unfinished, _ error
 	return all, err
 }
 
-func (j *Job) mergeUnfinished(all *Unfinished, run records.Job, list gridclient.Unfinished, most int) {
+func (j *Job) mergeUnfinished(all *Unfinished, run records.Job, list progress.Unfinished, most int) {
 	all.Total += list.Total
 	for _, listed := range list.Units {
 		u := UnfinishedUnit{Number: j.NumberOf(run, listed.GetUnit()), State: stateOf(run, listed), Restarts: listed.GetRestarts(), listed: listed}

@@ -13,6 +13,8 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -32,7 +34,7 @@ type verifier struct {
 	job      *Job // without reused results
 	options  VerifyOptions
 	comparer verify.Comparer
-	files    map[jobs.Blob]gridclient.Source
+	files    map[jobs.Blob]submitting.Source
 
 	workers  map[jobs.AgentID]bool // the PCs that computed the job's results
 	wakeable bool                  // the grid can wake a PC for the job
@@ -44,10 +46,10 @@ func (v *verifier) run(ctx context.Context) (report *verify.Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.files, err = v.g.SourcesInPool(ctx, v.job.original); err != nil {
+	if v.files, err = submitting.SourcesInPool(ctx, v.g.Files, v.job.original); err != nil {
 		return nil, err
 	}
-	if v.comparer.Dir, err = os.MkdirTemp(v.g.TempDir(), "verify-"); err != nil {
+	if v.comparer.Dir, err = os.MkdirTemp(v.g.Temp.Path, "verify-"); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(v.comparer.Dir)) }()
@@ -134,7 +136,7 @@ func (v *verifier) eachAccepted(visit func(unit uint64, pcs []jobs.AgentID)) err
 // updatePool learns which PCs can run checks now. If that fails, submitting the checks reports the cause.
 func (v *verifier) updatePool(ctx context.Context) {
 	if v.g.RefreshPool(ctx) == nil && len(v.offering()) < enoughPCs {
-		all, err := v.g.Explanations(ctx, []records.Job{v.job.original})
+		all, err := waiting.Explanations(ctx, v.g.Conn, []records.Job{v.job.original})
 		v.wakeable = err == nil && all[0].Offline.Wakeable()
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -20,7 +20,7 @@ type VerifyOptions struct {
 	// Tolerance is that of verify.Comparer.
 	Tolerance float64
 	// Progress, if set, receives the status of the checks that are running.
-	Progress func(gridclient.Poll)
+	Progress func(progress.Poll)
 }
 
 // ErrUnfinished means that a job cannot be verified yet.
@@ -36,7 +36,7 @@ type Verification struct {
 // Verify runs a random sample of the accepted units again on other PCs, and compares the results. It changes none of them. It does
 // keep doubtful results from being reused, and reports faulty PCs to the operator.
 func (j *Job) Verify(ctx context.Context, o VerifyOptions) (*Verification, error) {
-	if err := j.client.RefreshJobs(ctx, j.original); err != nil { // A download may just have ruled on which outcomes count.
+	if err := j.client.Jobs.RefreshJobs(ctx, j.original); err != nil { // A download may just have ruled on which outcomes count.
 		return nil, err
 	}
 	if err := cmp.Or(j.reuseErr, j.checkVerifiable()); err != nil {

@@ -10,7 +10,11 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/grace"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -38,7 +42,7 @@ func (c check) id() jobs.JobID { return jobs.JobID(jobs.DigestOf(c.payload)) }
 
 // checks returns the known manifests that verify the job.
 func (j *Job) checks() []records.Job {
-	return slices.DeleteFunc(j.client.Store.UnarchivedJobs(), func(run records.Job) bool {
+	return slices.DeleteFunc(j.client.Jobs.Store.UnarchivedJobs(), func(run records.Job) bool {
 		return !run.Manifest.IsCheckOf(j.ID()) || run.Manifest.Submitter != j.original.Manifest.Submitter
 	})
 }
@@ -81,7 +85,7 @@ func (v *verifier) checkTemplate(ctx context.Context) (*manifest.Manifest, error
 	for _, run := range family {
 		m.Memory, m.Timeout = max(m.Memory, run.Manifest.Memory), max(m.Timeout, run.Manifest.Timeout)
 	}
-	if err := v.job.client.FitDefaultLimits(ctx, m); err != nil {
+	if err := preflight.FitDefaultLimits(ctx, v.job.client.Conn, m); err != nil {
 		return nil, explainCheckRefusal(err)
 	}
 	return m, nil
@@ -124,7 +128,7 @@ func (v *verifier) submitChecks(ctx context.Context, checks []check) (admitted [
 		} else if err != nil {
 			return nil, explainCheckRefusal(err)
 		}
-		job, err := v.g.Store.Job(c.id())
+		job, err := v.g.Jobs.Store.Job(c.id())
 		if err != nil {
 			return nil, err
 		}
@@ -139,15 +143,15 @@ func (v *verifier) submitCheck(ctx context.Context, c check) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	extended, stop := grace.Extend(ctx, gridclient.CallTimeout)
+	extended, stop := grace.Extend(ctx, connection.CallTimeout)
 	defer stop()
-	_, err := v.g.Submit(extended, c.payload, v.files, gridclient.SubmitOptions{})
+	_, err := v.g.Submitter.Submit(extended, c.payload, v.files, submitting.Options{})
 	return err
 }
 
 // collect returns the runs of a check job.
 func (v *verifier) collect(ctx context.Context, job records.Job, whyOpen string) (runs []verify.Run, err error) {
-	if state := v.g.Ended(job.ID, job.Manifest.Expires); state == gridclient.StateCancelled || state == gridclient.StateExpired {
+	if state := v.g.Progress.Ended(job.ID, job.Manifest.Expires); state == progress.StateCancelled || state == progress.StateExpired {
 		return nil, jobs.Errorf(jobs.Expired, "job %s, which verifies job %s, is %s", job.ID.Short(), v.job.ID().Short(), state)
 	}
 	check := Of(v.g, job, Options{Observer: true})
@@ -176,10 +180,10 @@ func explainCheckRefusal(err error) error {
 // a PC that cannot start the program leases units again and again.
 func (v *verifier) awaitChecks(ctx context.Context, list []records.Job) error {
 	var idle time.Duration
-	var progress float64
+	var mostReported float64
 	var asked time.Time
 	polled := time.Now()
-	return v.g.Await(ctx, gridclient.WatchOptions{Runs: func() []records.Job { return list }}, func(poll gridclient.Poll) (over bool, _ error) {
+	return v.g.Progress.Await(ctx, progress.WatchOptions{Runs: func() []records.Job { return list }}, func(poll progress.Poll) (over bool, _ error) {
 		all := poll.Statuses
 		if v.options.Progress != nil {
 			v.options.Progress(poll)
@@ -192,12 +196,12 @@ func (v *verifier) awaitChecks(ctx context.Context, list []records.Job) error {
 		for _, s := range all {
 			leased, reported = leased || s.Open > 0 && s.Lent > 0, reported+float64(s.Done())+s.Spent
 		}
-		if reported > progress {
-			idle, progress = 0, reported
+		if reported > mostReported {
+			idle, mostReported = 0, reported
 		} else if !leased {
-			idle += min(time.Since(polled), gridclient.RefreshEvery) // This PC may have been suspended.
+			idle += min(time.Since(polled), connection.RefreshEvery) // This PC may have been suspended.
 		}
-		if polled = time.Now(); leased || idle < gridclient.ExplainAfter || time.Since(asked) < gridclient.RefreshEvery {
+		if polled = time.Now(); leased || idle < waiting.ExplainAfter || time.Since(asked) < connection.RefreshEvery {
 			return poll.Over(), nil
 		}
 		codes := v.obstacleCodes(ctx, list, all)
@@ -212,8 +216,8 @@ func (v *verifier) awaitChecks(ctx context.Context, list []records.Job) error {
 }
 
 // obstacleCodes returns the codes of what keeps PCs from the open checks, or none if the coordinator cannot be asked.
-func (v *verifier) obstacleCodes(ctx context.Context, list []records.Job, all []gridclient.Status) (codes []string) {
-	explanations, err := v.g.Explanations(ctx, list)
+func (v *verifier) obstacleCodes(ctx context.Context, list []records.Job, all []progress.Status) (codes []string) {
+	explanations, err := waiting.Explanations(ctx, v.g.Conn, list)
 	for i := 0; err == nil && i < len(list); i++ {
 		if all[i].Over() {
 			continue
@@ -235,7 +239,7 @@ func mayPass(code string) bool {
 
 // obstacles continues a sentence with what keeps PCs from a check job, if the coordinator knows.
 func (v *verifier) obstacles(ctx context.Context, job records.Job) string {
-	all, err := v.g.Explanations(ctx, []records.Job{job})
+	all, err := waiting.Explanations(ctx, v.g.Conn, []records.Job{job})
 	if err != nil {
 		return ""
 	}
@@ -248,20 +252,20 @@ func (v *verifier) obstacles(ctx context.Context, job records.Job) string {
 
 // endChecks seals or cancels those of the checks that were admitted.
 func (v *verifier) endChecks(ctx context.Context, checks []check, finished bool) (err error) {
-	end := v.g.Seal
+	end := v.g.Publisher.Seal
 	if !finished {
-		end = v.g.Cancel
-		_, err = v.g.ReloadJob(ctx, v.job.original) // A submission that failed may have been admitted.
+		end = v.g.Publisher.Cancel
+		_, err = v.g.Publisher.ReloadJob(ctx, v.job.original) // A submission that failed may have been admitted.
 	}
 	for _, c := range checks {
-		job, unknown := v.g.Store.Job(c.id())
-		if unknown != nil || v.g.Ended(job.ID, job.Manifest.Expires) != "" {
+		job, unknown := v.g.Jobs.Store.Job(c.id())
+		if unknown != nil || v.g.Progress.Ended(job.ID, job.Manifest.Expires) != "" {
 			continue
 		}
 		if _, endErr := end(ctx, job); endErr != nil {
 			err = errors.Join(err, fmt.Errorf("end job %s, which verified job %s: %w", job.ID.Short(), v.job.ID().Short(), endErr))
 		}
 	}
-	_, reloadErr := v.g.ReloadJob(ctx, v.job.original) // so that this client knows that they have ended
+	_, reloadErr := v.g.Publisher.ReloadJob(ctx, v.job.original) // so that this client knows that they have ended
 	return cmp.Or(err, reloadErr)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -57,7 +57,7 @@ func (j *Job) Pull(ctx context.Context) error { return j.PullRange(ctx, 0, j.Uni
 
 // PullAll is Pull, but fails if finished units would appear open because their reports are on absent PCs.
 func (j *Job) PullAll(ctx context.Context) error {
-	if err := j.client.RequireRecords(ctx, j.Runs()...); err != nil {
+	if err := j.client.Progress.RequireRecords(ctx, j.Runs()...); err != nil {
 		return err
 	}
 	return j.Pull(ctx)
@@ -66,12 +66,12 @@ func (j *Job) PullAll(ctx context.Context) error {
 // PullRange fetches the reports that cover the units in [first, end).
 func (j *Job) PullRange(ctx context.Context, first, end uint64) error {
 	first, end = j.submittedRange(first, end)
-	if err := j.client.PullUnits(ctx, j.original, first, end); err != nil {
+	if err := j.client.Progress.PullUnits(ctx, j.original, first, end); err != nil {
 		return err
 	}
 	for _, retry := range j.Runs()[1:] {
 		from, to := indexRange(retry.Manifest.Rerun.Units, first, end)
-		if err := j.client.PullUnits(ctx, retry, from, to); err != nil {
+		if err := j.client.Progress.PullUnits(ctx, retry, from, to); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (j *Job) Window(first, end uint64) (*Window, error) {
 	}
 	from, to := j.submittedRange(first, end)
 	runs := j.Runs()
-	units, err := j.client.KnownUnits(j.original, from, to)
+	units, err := j.client.Progress.KnownUnits(j.original, from, to)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (j *Job) Window(first, end uint64) (*Window, error) {
 // applyRetry gives the original's units in [from, to) their state in a retry, unless they are accepted already.
 func (j *Job) applyRetry(w *Window, retry *records.Job, from, to uint64) error {
 	from, to = indexRange(retry.Manifest.Rerun.Units, from, to)
-	units, err := j.client.KnownUnits(*retry, from, to)
+	units, err := j.client.Progress.KnownUnits(*retry, from, to)
 	if err != nil {
 		return err
 	}
@@ -123,8 +123,8 @@ func (j *Job) applyRetry(w *Window, retry *records.Job, from, to uint64) error {
 
 // EachWindow visits all units in order, according to the reports that were already pulled.
 func (j *Job) EachWindow(visit func(*Window) error) error {
-	for first, units := uint64(0), j.Units(); first < units; first += gridclient.WindowUnits {
-		w, err := j.Window(first, min(first+gridclient.WindowUnits, units))
+	for first, units := uint64(0), j.Units(); first < units; first += progress.WindowUnits {
+		w, err := j.Window(first, min(first+progress.WindowUnits, units))
 		if err == nil {
 			err = visit(w)
 		}
@@ -174,7 +174,7 @@ func (j *Job) Locate(ctx context.Context, number uint64) (Place, error) {
 
 // findSuccess returns the first successful run of a unit that matches.
 func (j *Job) findSuccess(u *Unit, match func(ledger.Try) bool) (t ledger.Try, ok bool, err error) {
-	err = j.client.Store.WithLedger(gridclient.ShardOf(*u.Run, u.Index), func(l *ledger.Ledger) {
+	err = j.client.Jobs.Store.WithLedger(progress.ShardOf(*u.Run, u.Index), func(l *ledger.Ledger) {
 		for _, try := range l.Tries(u.Index) {
 			if !ok && !try.Failure.Failed() && match(try) {
 				t, ok = try, true
@@ -198,7 +198,7 @@ func (j *Job) Rule(ctx context.Context, w *Window, rows []results.Row) error {
 	}
 	for id, units := range ruled {
 		for part := range slices.Chunk(units, record.MaxRulingUnits) {
-			if err := j.client.PushRuling(ctx, record.Ruling{Job: id, Sequence: uint64(time.Now().UnixMilli()), Units: part}); err != nil {
+			if err := j.client.Publisher.PushRuling(ctx, record.Ruling{Job: id, Sequence: uint64(time.Now().UnixMilli()), Units: part}); err != nil {
 				return fmt.Errorf("rule on units whose outcomes differ: %w", err)
 			}
 		}
@@ -207,7 +207,7 @@ func (j *Job) Rule(ctx context.Context, w *Window, rows []results.Row) error {
 }
 
 func (j *Job) reportOf(u *Unit) (*record.Report, error) {
-	offer, err := j.client.Store.Get(u.From.ID)
+	offer, err := j.client.Jobs.Store.Get(u.From.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
@@ -26,20 +28,22 @@ type gridBackend struct {
 
 func (b *gridBackend) close() error { return b.client.Close() }
 
-func (b *gridBackend) cores(ctx context.Context) int { return b.client.NativeCores(ctx) }
+func (b *gridBackend) cores(ctx context.Context) int {
+	return preflight.NativeCores(ctx, b.client.Conn)
+}
 
 func (b *gridBackend) check(ctx context.Context, file *draft.Draft) error {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return err
 	}
-	if _, err := b.client.GroupOf(ctx, &file.Spec.Job); err != nil {
+	if _, err := preflight.GroupOf(ctx, b.client.Conn, &file.Spec.Job); err != nil {
 		return err
 	}
 	// Results of earlier jobs can be read without the coordinator.
-	if err := b.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil && jobs.KindOf(err) != jobs.Unavailable {
+	if err := preflight.FitDefaultLimits(ctx, b.client.Conn, &file.Spec.Job); err != nil && jobs.KindOf(err) != jobs.Unavailable {
 		return err
 	}
-	return file.CoverPlatforms(ctx, b.client.PackagePlatforms)
+	return file.CoverPlatforms(ctx, preflight.PackagePlatforms(b.client.Conn))
 }
 
 func (b *gridBackend) submit(ctx context.Context, file *draft.Draft, notify func(notice.Notice)) (servedJob, error) {
@@ -54,7 +58,7 @@ func (b *gridBackend) submit(ctx context.Context, file *draft.Draft, notify func
 	if err != nil {
 		return nil, err
 	}
-	return &gridJob{submitted.Job, gridclient.StateRunning}, nil
+	return &gridJob{submitted.Job, progress.StateRunning}, nil
 }
 
 func (b *gridBackend) attach(ctx context.Context, name string) (servedJob, error) {
@@ -92,7 +96,7 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 		return result.State, err
 	}
 	// Only done and incomplete promise a result for every unit.
-	if result.State == gridclient.StateDone || result.State == gridclient.StateIncomplete {
+	if result.State == progress.StateDone || result.State == progress.StateIncomplete {
 		return result.State, result.Undelivered
 	}
 	h.notify(notice.Infof("not all results can be fetched: %v", result.Undelivered))

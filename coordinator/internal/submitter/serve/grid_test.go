@@ -346,10 +346,10 @@ func TestWaitingAndHeld(t *testing.T) {
 		expect("no agent is online")
 		g.Agents[0].Start()
 		expect("")
-		job, err := other.FindJob(g.T.Context(), "a")
+		job, err := other.Jobs.FindJob(g.T.Context(), "a")
 		for _, text := range []string{"held", ""} {
 			if err == nil {
-				err = other.ChangeControl(g.T.Context(), job.ID, func(c *record.Control) { c.Held = text != "" })
+				err = other.Publisher.ChangeControl(g.T.Context(), job.ID, func(c *record.Control) { c.Held = text != "" })
 			}
 			if err != nil {
 				g.T.Fatal(err)
@@ -454,10 +454,7 @@ func TestConfidentialJob(t *testing.T) {
 		operator, member := connect(g, g.NewUser(peer.Operator, "it").Login()), g.Agents[0].Node().ID()
 		defer operator.Close()
 		change := &gridv1.GroupChange{Name: "hr", Confirm: true, Machines: [][]byte{member[:]}, Submitters: []string{g.User.Identity.ID().String()}}
-		if err := operator.CallGroups(g.T.Context(), func(ctx context.Context, groups gridv1.GroupsClient) error {
-			_, err := groups.Add(ctx, change)
-			return err
-		}); err != nil {
+		if _, err := operator.AskCoordinator(g.T.Context(), "a group", gridv1.NewGroupsClient, gridv1.GroupsClient.Add, change); err != nil {
 			g.T.Fatal(err)
 		}
 		s := gridSession(g)

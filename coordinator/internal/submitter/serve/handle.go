@@ -9,7 +9,8 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/warnings"
@@ -111,7 +112,7 @@ func (h *handle) run(ctx context.Context) (err error) {
 
 // unlessInterrupted drops the error of a start that the client has stopped, unless a job may be left behind.
 func (h *handle) unlessInterrupted(ctx context.Context, err error) error {
-	if _, mayRun := errors.AsType[*gridclient.MayRunError](err); h.starting.Err() != nil && ctx.Err() == nil && !mayRun {
+	if _, mayRun := errors.AsType[*submitting.MayRunError](err); h.starting.Err() != nil && ctx.Err() == nil && !mayRun {
 		return nil
 	}
 	return err
@@ -158,8 +159,8 @@ func (h *handle) follow(j servedJob, dir string) error {
 	if err := errors.Join(err, folder.Close()); err != nil {
 		return err
 	}
-	if state == gridclient.StateDone && h.failed.Load() > 0 { // A retry has fixed a unit after its failure was sent.
-		state = gridclient.StateIncomplete
+	if state == progress.StateDone && h.failed.Load() > 0 { // A retry has fixed a unit after its failure was sent.
+		state = progress.StateIncomplete
 	}
 	h.server.out.send(doneEvent{header{"done", h.ID}, state, h.accepted.Load(), h.failed.Load()})
 	return nil

@@ -6,7 +6,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -68,7 +68,7 @@ type localJob struct {
 
 func (j *localJob) describe() (results.Job, string) {
 	m := j.build.Manifest
-	return results.Job{ID: jobs.Digest(j.build.ID()), Name: m.Name, Units: m.Units}, gridclient.StateRunning
+	return results.Job{ID: jobs.Digest(j.build.ID()), Name: m.Name, Units: m.Units}, progress.StateRunning
 }
 
 func (j *localJob) ack(context.Context, func() error) error { return nil }

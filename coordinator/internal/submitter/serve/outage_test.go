@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 )
 
@@ -12,9 +12,9 @@ func TestAnOutageIsTheReasonForWaitingUntilItEnds(t *testing.T) {
 	var sent []string
 	w := waitReporter{send: func(message string, _ bool) { sent = append(sent, message) }}
 	for _, unreachable := range []bool{true, true, false} {
-		w.update(t.Context(), job.Status{Runs: gridclient.Poll{Unreachable: unreachable}})
+		w.update(t.Context(), job.Status{Runs: progress.Poll{Unreachable: unreachable}})
 	}
-	if !slices.Equal(sent, []string{gridclient.UnreachableMessage, ""}) {
+	if !slices.Equal(sent, []string{progress.UnreachableMessage, ""}) {
 		t.Errorf("got %q", sent)
 	}
 }

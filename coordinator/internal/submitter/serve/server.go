@@ -36,7 +36,7 @@ type Backend interface {
 	cores(context.Context) int
 	// check completes the checks and packages of a prepared file.
 	check(context.Context, *draft.Draft) error
-	// submit leaves no job behind if it fails, unless the error is a *gridclient.MayRunError.
+	// submit leaves no job behind if it fails, unless the error is a *upload.MayRunError.
 	submit(ctx context.Context, file *draft.Draft, notify func(notice.Notice)) (servedJob, error)
 	attach(ctx context.Context, name string) (servedJob, error)
 	close() error

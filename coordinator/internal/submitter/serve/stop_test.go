@@ -25,7 +25,7 @@ func TestUnitThatIsStoppedBetweenAttemptsKeepsItsFailure(t *testing.T) {
 		if err != nil {
 			g.T.Fatal(err)
 		}
-		_, err = client.StopUnits(g.T.Context(), records.Job{ID: submitted.ID, Manifest: submitted.Manifest}, []uint64{0})
+		_, err = client.Publisher.StopUnits(g.T.Context(), records.Job{ID: submitted.ID, Manifest: submitted.Manifest}, []uint64{0})
 		if err = errors.Join(err, client.Close()); err != nil {
 			g.T.Fatal(err)
 		}

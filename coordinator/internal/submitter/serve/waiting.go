@@ -3,7 +3,8 @@ package serve
 import (
 	"context"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/why"
 )
@@ -17,7 +18,7 @@ type waitingEvent struct {
 type waitReporter struct {
 	send func(message string, held bool)
 
-	stall    gridclient.Stall
+	stall    waiting.Stall
 	message  string // the last one sent
 	activity activity
 }
@@ -32,7 +33,7 @@ type activity struct {
 
 // update handles a poll. It returns the status, completed by job.Explain if that was due.
 func (w *waitReporter) update(ctx context.Context, s job.Status) job.Status {
-	now := activity{finished: s.Done(), agents: s.Agents, held: s.State == gridclient.StateHeld, unreachable: s.Runs.Unreachable}
+	now := activity{finished: s.Done(), agents: s.Agents, held: s.State == progress.StateHeld, unreachable: s.Runs.Unreachable}
 	message, due := w.message, w.stall.Due(s.Done())
 	switch {
 	case now.held && s.Stranded:
@@ -40,7 +41,7 @@ func (w *waitReporter) update(ctx context.Context, s job.Status) job.Status {
 	case now.held:
 		message = "the job is held; to continue it: gridctl release " + s.Job.Short()
 	case now.unreachable:
-		message = gridclient.UnreachableMessage
+		message = progress.UnreachableMessage
 	case now.finished != w.activity.finished || w.activity.held || w.activity.unreachable:
 		message = ""
 	case due || message != "" && now.agents != w.activity.agents:

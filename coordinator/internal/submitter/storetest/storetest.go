@@ -62,7 +62,7 @@ func (c *Client) AddJob(m *manifest.Manifest) records.Job {
 	c.t.Helper()
 	payload, err := m.Encode()
 	c.must(err)
-	job, err := c.Store.Job(jobs.JobID(c.AddRecord(record.TypeManifest, payload, c.Identity(), c.Authority.Role(peer.Coordinator, ""))))
+	job, err := c.Jobs.Store.Job(jobs.JobID(c.AddRecord(record.TypeManifest, payload, c.Identity(), c.Authority.Role(peer.Coordinator, ""))))
 	c.must(err)
 	return job
 }
@@ -75,7 +75,7 @@ func (c *Client) AddRecord(typ string, payload []byte, signers ...*identity.Iden
 		o.Envelope.Countersign(id.Key)
 		o.Chains = append(o.Chains, id.Chain)
 	}
-	if _, refused, err := c.Store.Add(c.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := c.Jobs.Store.Add(c.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
 		c.t.Fatal(refused, err)
 	}
 	return o.Envelope.ID()
@@ -99,7 +99,7 @@ func (c *Client) AddReport(job records.Job, author *identity.Identity, pack jobs
 func (c *Client) AddPack(job records.Job, pack []byte) jobs.Blob {
 	c.t.Helper()
 	b := BlobOf(pack)
-	c.must(c.Blobs.Put(blobs.For(job.ID), b, bytes.NewReader(pack)))
+	c.must(c.Files.Blobs.Put(blobs.For(job.ID), b, bytes.NewReader(pack)))
 	return b
 }
 

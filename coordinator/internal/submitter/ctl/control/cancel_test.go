@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
@@ -49,7 +49,7 @@ func TestLongListOfStoppedUnitsNamesNoOtherCommand(t *testing.T) {
 func TestCancelSeveralAgain(t *testing.T) {
 	c := storetest.New(t)
 	list := []*job.Job{job.Of(c.Client, c.AddJob(c.NewManifest(1, 1)), job.Options{}), job.Of(c.Client, c.AddJob(c.NewManifest(2, 1)), job.Options{})}
-	err := cancelJob(t.Context(), &console.Console{Stderr: t.Output()}, nil, list, gridclient.Status{State: gridclient.StateRunning}, true)
+	err := cancelJob(t.Context(), &console.Console{Stderr: t.Output()}, nil, list, progress.Status{State: progress.StateRunning}, true)
 	if again := "try again: gridctl cancel " + list[0].ID().Short() + " " + list[1].ID().Short(); jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}

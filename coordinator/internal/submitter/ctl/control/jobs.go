@@ -13,6 +13,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -44,7 +46,7 @@ func NewCancelCommand(con *console.Console, login *logins.Login) *cobra.Command 
 			if err != nil {
 				return err
 			}
-			ctx := gridclient.WithoutWaking(cmd.Context())
+			ctx := sleepers.WithoutWaking(cmd.Context())
 			return login.WithJobs(ctx, args, func(_ *gridclient.Client, list []*job.Job) error { return cancelUnits(ctx, con, list[0], numbers, yes) })
 		},
 	}
@@ -55,7 +57,7 @@ func NewCancelCommand(con *console.Console, login *logins.Login) *cobra.Command 
 
 func cancelJobs(ctx context.Context, con *console.Console, login *logins.Login, names []string, yes bool) error {
 	return login.WithJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
-		for i, s := range job.Statuses(gridclient.WithoutWaking(ctx), list) {
+		for i, s := range job.Statuses(sleepers.WithoutWaking(ctx), list) {
 			if err := cancelJob(ctx, con, login, list[i:], s.Status, yes); err != nil {
 				return err
 			}
@@ -65,24 +67,24 @@ func cancelJobs(ctx context.Context, con *console.Console, login *logins.Login, 
 }
 
 // cancelJob cancels the first of the remaining jobs. Cancelling a job again reaches the peers that have missed it.
-func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, remaining []*job.Job, s gridclient.Status, yes bool) error {
+func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, remaining []*job.Job, s progress.Status, yes bool) error {
 	name := fmt.Sprintf("job %s (%s)", s.Job.Short(), console.Clean(s.Name))
 	switch s.State {
-	case gridclient.StateSealed:
+	case progress.StateSealed:
 		login.MarkEnded(s.Job)
 		con.Infof("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
 		return nil
-	case gridclient.StateExpired:
+	case progress.StateExpired:
 		con.Infof("%s expired on %s: nothing of it runs, and there is nothing to cancel", name, console.Until(s.Expires))
 		return nil
-	case gridclient.StateCancelled:
+	case progress.StateCancelled:
 		con.Infof("%s was cancelled before", name)
 	default:
 		if yes {
 			break
 		}
 		question, no := "cancel %s, %s units accepted?", "%s keeps running"
-		results := s.State == gridclient.StateDone || s.State == gridclient.StateIncomplete // all that is left of it
+		results := s.State == progress.StateDone || s.State == progress.StateIncomplete // all that is left of it
 		if results {
 			question = "%s is over, %s units accepted: drop its results in an hour?"
 			no = "%s is over: nothing of it runs, and its results are kept until " + console.Until(s.Expires) + "; --yes drops them in an hour"
@@ -105,7 +107,7 @@ func cancelJob(ctx context.Context, con *console.Console, login *logins.Login, r
 		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())
 	}
 	login.MarkEnded(s.Job)
-	if s.State == gridclient.StateCancelled {
+	if s.State == progress.StateCancelled {
 		con.Infof("%s: %s", name, t)
 		return nil
 	}
@@ -123,7 +125,7 @@ func NewHoldCommand(con *console.Console, login *logins.Login) *cobra.Command {
 		Example: "  gridctl hold delays",
 		Args:    cmdline.SomeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeControl(cmd.Context(), con, login, args, "is held; running units finish", func(c *record.Control, _ gridclient.Status) { c.Held = true })
+			return changeControl(cmd.Context(), con, login, args, "is held; running units finish", func(c *record.Control, _ progress.Status) { c.Held = true })
 		},
 	}
 }
@@ -138,7 +140,7 @@ func NewReleaseCommand(con *console.Console, login *logins.Login) *cobra.Command
 		Example: "  gridctl release delays",
 		Args:    cmdline.SomeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeControl(cmd.Context(), con, login, args, "is released", func(c *record.Control, s gridclient.Status) {
+			return changeControl(cmd.Context(), con, login, args, "is released", func(c *record.Control, s progress.Status) {
 				c.Held, c.IgnoreFailures = false, c.IgnoreFailures || s.FailureLimit
 			})
 		},
@@ -165,16 +167,16 @@ func NewPriorityCommand(con *console.Console, login *logins.Login) *cobra.Comman
 			if err != nil || n < -manifest.MaxPriority || n > manifest.MaxPriority {
 				return jobs.Errorf(jobs.Invalid, "priority %q: expected a whole number from -100 to 100", args[1])
 			}
-			return changeControl(cmd.Context(), con, login, args[:1], "has priority "+args[1], func(c *record.Control, _ gridclient.Status) { c.Priority = int32(n) })
+			return changeControl(cmd.Context(), con, login, args[:1], "has priority "+args[1], func(c *record.Control, _ progress.Status) { c.Priority = int32(n) })
 		},
 	}
 	cmd.Flags().SetInterspersed(false) // Otherwise -5 is a flag.
 	return cmd
 }
 
-func changeControl(ctx context.Context, con *console.Console, login *logins.Login, names []string, outcome string, change func(*record.Control, gridclient.Status)) error {
+func changeControl(ctx context.Context, con *console.Console, login *logins.Login, names []string, outcome string, change func(*record.Control, progress.Status)) error {
 	return login.WithJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
-		for _, s := range job.Statuses(gridclient.WithoutWaking(ctx), list) {
+		for _, s := range job.Statuses(sleepers.WithoutWaking(ctx), list) {
 			if err := s.Of.ChangeControl(ctx, func(c *record.Control) { change(c, s.Status) }); err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
@@ -107,7 +107,7 @@ func (c *unitCancellation) confirm(ctx context.Context, yes bool) (bool, error) 
 
 func (c *unitCancellation) awaitEnd(ctx context.Context) (err error) {
 	for deadline := time.Now().Add(stopTimeout); err == nil && len(c.matching(isOpen)) > 0 && time.Now().Before(deadline); {
-		if !await.Sleep(ctx, gridclient.PollEvery) {
+		if !await.Sleep(ctx, progress.PollEvery) {
 			return context.Cause(ctx)
 		}
 		c.units, err = c.job.CurrentUnits(ctx, c.numbers)

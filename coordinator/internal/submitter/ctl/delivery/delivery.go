@@ -17,7 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -102,14 +102,14 @@ func FromGrid(ctx context.Context, con *console.Console, login *logins.Login, j 
 
 // waitOptions configures the display of the wait. stop ends that wait.
 func (d *delivery) waitOptions(stop context.CancelCauseFunc) jobview.WaitOptions {
-	o := jobview.WaitOptions{Downloads: &d.job.Client().Downloads, Quiet: d.Options.Follow, KeyNote: d.Adviser.KeyNote}
+	o := jobview.WaitOptions{Downloads: &d.job.Client().Files.Downloads, Quiet: d.Options.Follow, KeyNote: d.Adviser.KeyNote}
 	if d.Claim != nil {
 		o.ResumeCommand = d.continueCommand()
 	}
 	if replay := d.Options.Replay; replay != nil {
 		o.ReplaysErrors, o.UnitName = true, func(unit uint64) string { return console.Brief(replay.Units.Command(unit)) }
 	}
-	o.GiveUp = func(s gridclient.Status) bool {
+	o.GiveUp = func(s progress.Status) bool {
 		hopeless := (d.Options.Temporary && s.CommandMissing || s.RegionMissing) && s.Done() == 0 // Cancelling would delete the finished units.
 		if hopeless {
 			stop(&missingCommandError{s.Waiting, s.RegionMissing})
@@ -187,7 +187,7 @@ func (d *delivery) explainFill(err error) error {
 		elsewhere := d.Options
 		elsewhere.Dir = "FOLDER"
 		return jobs.WithHint(err, "get the results into another folder: %s", elsewhere.FetchCommand(d.job))
-	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err), errors.Is(err, gridclient.ErrKeepersOff): // The same command would fail again.
+	case jobs.KindOf(err) == jobs.Invalid, progress.IsRefusal(err), errors.Is(err, progress.ErrKeepersOff): // The same command would fail again.
 		return err
 	case d.isHeld() && !d.waiting.Stranded:
 		return jobs.WithHint(err, "the job is held, so continue it with: %s", d.afterRelease(d.continueCommand()))
@@ -364,11 +364,11 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 	}
 }
 
-func (d *delivery) isHeld() bool { return d.waiting != nil && d.waiting.State == gridclient.StateHeld }
+func (d *delivery) isHeld() bool { return d.waiting != nil && d.waiting.State == progress.StateHeld }
 
 // unlessHeld puts the release of a held job before a command that needs its units to run.
 func (d *delivery) unlessHeld(ctx context.Context, command string) string {
-	if d.job.Status(ctx).State == gridclient.StateHeld || d.job.IsHeld() {
+	if d.job.Status(ctx).State == progress.StateHeld || d.job.IsHeld() {
 		return d.afterRelease(command)
 	}
 	return command

@@ -14,7 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -104,10 +104,10 @@ func TestUnitsWithOneReasonAreOneEntry(t *testing.T) {
 func TestVerificationSaysOnceThatItsChecksWaitForOtherPCs(t *testing.T) {
 	var stderr strings.Builder
 	p := checkProgress{con: &console.Console{Stderr: &stderr}}
-	s := gridclient.Status{Job: jobs.JobID{1}, Units: 4}
+	s := progress.Status{Job: jobs.JobID{1}, Units: 4}
 	for _, waits := range []bool{false, true, true, false, true} {
 		s.Undecided.Waits = waits
-		p.update(gridclient.Poll{Statuses: []gridclient.Status{s}})
+		p.update(progress.Poll{Statuses: []progress.Status{s}})
 	}
 	if p.close(); strings.Count(stderr.String(), s.Undecided.Summary()) != 1 {
 		t.Errorf("got %q", stderr.String())

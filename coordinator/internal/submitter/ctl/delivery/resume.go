@@ -66,7 +66,7 @@ func (d *delivery) failureAdvice(ctx context.Context) draft.Advice {
 	if d.Draft != nil {
 		return draft.ExplainFailure(d.Draft.Spec, d.FailureTail)
 	}
-	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
+	m, _, err := d.job.Client().Files.Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
 	if err := cmp.Or(err, inputsErr); err != nil {
 		d.con.Infof("cannot check whether the failed unit lacked a file: %v", err)

@@ -13,7 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -42,12 +42,12 @@ type checkProgress struct {
 	con    *console.Console
 	first  jobs.JobID // of the round that is shown
 	bar    *console.Progress
-	outage gridclient.OutageNotice
+	outage progress.OutageNotice
 
 	waitExplained bool // the user knows that this round waits for other PCs
 }
 
-func (p *checkProgress) update(poll gridclient.Poll) {
+func (p *checkProgress) update(poll progress.Poll) {
 	if text := p.outage.Next(poll); text != "" {
 		p.close()
 		p.con.Infof("%s", text)
@@ -60,7 +60,7 @@ func (p *checkProgress) update(poll gridclient.Poll) {
 		p.con.Infof("verifying: running %s again on other PCs", program.Count(state.Total, "unit"))
 		p.first, p.waitExplained = all[0].Job, false
 	}
-	if i := slices.IndexFunc(all, func(s gridclient.Status) bool { return s.Undecided.Waits }); i >= 0 && !p.waitExplained {
+	if i := slices.IndexFunc(all, func(s progress.Status) bool { return s.Undecided.Waits }); i >= 0 && !p.waitExplained {
 		p.close()
 		p.con.Infof("%s", all[i].Undecided.Summary())
 		p.waitExplained = true
@@ -82,7 +82,7 @@ func (p *checkProgress) close() {
 func noteUnverified(con *console.Console, j *job.Job) {
 	percent := j.Manifest().VerifyPercent
 	switch state := j.Ended(); {
-	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
+	case percent == 0 || state == progress.StateSealed: // It has passed, or its submitter chose to skip that.
 	case state != "":
 		con.Notef(notice.Unverified, "these results may not have been verified, and a job that is %s cannot be", state)
 	default:

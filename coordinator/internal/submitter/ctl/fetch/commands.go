@@ -180,7 +180,7 @@ func runRetry(ctx context.Context, con *console.Console, login *logins.Login, j 
 	if len(retries) == 0 {
 		con.Infof("job %s has no failed units to retry", j.ID().Short())
 	}
-	if open := j.Client().Status(ctx, j.Selected()).Open; open > 0 {
+	if open := j.Client().Progress.Status(ctx, j.Selected()).Open; open > 0 {
 		con.Notify(notice.Infof("job %s also has %s with the original limits", j.ID().Short(), program.Count(open, "unfinished unit")).
 			WithHint("to change those, submit the job again"))
 	}

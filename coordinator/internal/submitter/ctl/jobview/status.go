@@ -8,7 +8,8 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/warnings"
@@ -20,28 +21,28 @@ import (
 )
 
 // DoneText returns such as "37/200". The first count is unknown for a job that has ended early.
-func DoneText(s gridclient.Status) string {
+func DoneText(s progress.Status) string {
 	done := fmt.Sprint(s.Accepted)
 	switch {
-	case s.State == gridclient.StateUnknown, s.State == gridclient.StateCancelled, s.State == gridclient.StateExpired,
-		s.State == gridclient.StateSealed && s.Accepted < s.Units: // no steward answers
+	case s.State == progress.StateUnknown, s.State == progress.StateCancelled, s.State == progress.StateExpired,
+		s.State == progress.StateSealed && s.Accepted < s.Units: // no steward answers
 		done = "-"
 	}
 	return fmt.Sprintf("%s/%d", done, s.Units)
 }
 
 // WaitReason explains a job that is held or waiting. It is empty for any other.
-func WaitReason(s gridclient.Status) notice.Notice {
+func WaitReason(s progress.Status) notice.Notice {
 	id := s.Job.Short()
 	subject := fmt.Sprintf("job %s (%s)", id, s.Name)
 	waiting := notice.Infof("%s is waiting: %s", subject, s.Waiting)
 	switch {
-	case s.State == gridclient.StateHeld && s.Stranded:
+	case s.State == progress.StateHeld && s.Stranded:
 		return StrandedNotice(s.Job, s.Name)
-	case s.State == gridclient.StateHeld && s.FailureLimit:
+	case s.State == progress.StateHeld && s.FailureLimit:
 		return notice.Infof("%s is held because too many units failed", subject).
 			WithHint(fmt.Sprintf("gridctl logs %s --failed lists them, gridctl release %[1]s runs the rest anyway, gridctl cancel %[1]s ends the job", id))
-	case s.State == gridclient.StateHeld:
+	case s.State == progress.StateHeld:
 		return notice.Infof("%s is held", subject).WithHint("gridctl release " + id)
 	case s.Waiting == "":
 		return notice.Notice{}
@@ -50,7 +51,7 @@ func WaitReason(s gridclient.Status) notice.Notice {
 	case s.CommandMissing:
 		return waiting.WithHint(draft.FileForm.SupplyCommand)
 	case s.FinishedOffline():
-		return notice.Infof("%s: %s", subject, s.Waiting).WithHint(gridclient.OfflineRemedy)
+		return notice.Infof("%s: %s", subject, s.Waiting).WithHint(sleepers.OfflineRemedy)
 	case s.Preparing:
 		return notice.Progressf("%s", waiting.Text)
 	}
@@ -96,7 +97,7 @@ func UnitValues(ctx context.Context, j *job.Job) func(unit uint64) string {
 
 // FetchParameters returns the units' parameters, or results.NoParameters with an error.
 func FetchParameters(ctx context.Context, j *job.Job) (results.Parameters, error) {
-	ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), valuesTimeout)
+	ctx, cancel := context.WithTimeout(sleepers.WithoutWaking(ctx), valuesTimeout)
 	defer cancel()
 	parameters, err := j.Parameters(ctx)
 	if err != nil {

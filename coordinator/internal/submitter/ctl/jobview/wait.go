@@ -9,7 +9,9 @@ import (
 
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
@@ -22,14 +24,14 @@ const longWait = 30 * time.Second
 
 // WaitOptions configure a WaitDisplay. All are optional.
 type WaitOptions struct {
-	Downloads     *gridclient.Meter        // set if the results are downloaded during the wait
+	Downloads     *connection.Meter        // set if the results are downloaded during the wait
 	Quiet         bool                     // no progress, because the units' output is printed meanwhile
 	ResumeCommand string                   // set if the computer may be switched off
 	ReplaysErrors bool                     // the command prints the units' errors when the job ends
 	UnitName      func(unit uint64) string // names a unit in place of its parameters
 	KeyNote       string                   // follows a hint that names a key of job.yaml
 	// GiveUp reports whether it has ended the wait for a job, whose reason is then not shown.
-	GiveUp func(gridclient.Status) bool
+	GiveUp func(progress.Status) bool
 }
 
 // WaitDisplay shows the progress of jobs and their notices during a wait, and that of the download once they are over.
@@ -68,11 +70,11 @@ func (w *WaitDisplay) UpdateAll(ctx context.Context, all []job.Status) {
 			w.con.Notify(line)
 		}
 	}
-	var statuses []gridclient.Status
+	var statuses []progress.Status
 	runs := 0
 	w.State, w.Stranded, w.Over = all[0].State, all[0].Stranded, true
 	for _, s := range all {
-		if w.Over = w.Over && s.Over(); s.State == gridclient.StateUnknown {
+		if w.Over = w.Over && s.Over(); s.State == progress.StateUnknown {
 			return
 		}
 		statuses, runs = append(statuses, s.Status), runs+len(s.Runs.Runs)
@@ -129,10 +131,10 @@ func (w *WaitDisplay) Close() {
 }
 
 // GridProgress adds up jobs that share a display. Their agents are mostly the same.
-func GridProgress(all ...gridclient.Status) (sum console.ProgressState) {
+func GridProgress(all ...progress.Status) (sum console.ProgressState) {
 	for _, s := range all {
 		sum.Done, sum.Failed, sum.Total = sum.Done+min(s.Done(), s.Units), sum.Failed+s.Failed, sum.Total+s.Units
-		sum.Workers, sum.Running, sum.Held = max(sum.Workers, s.Agents), sum.Running+s.Lent, sum.Held || s.State == gridclient.StateHeld
+		sum.Workers, sum.Running, sum.Held = max(sum.Workers, s.Agents), sum.Running+s.Lent, sum.Held || s.State == progress.StateHeld
 	}
 	return sum
 }
@@ -150,8 +152,8 @@ type notices struct {
 	WaitOptions
 	reasons  map[jobs.JobID]notice.Notice // last shown
 	searches map[jobs.JobID]failureSearch
-	stall    gridclient.Stall
-	outage   gridclient.OutageNotice
+	stall    waiting.Stall
+	outage   progress.OutageNotice
 	timings  map[jobs.JobID]*timing.Filter
 	failedAt time.Time // when a failed run was first seen
 }
@@ -163,7 +165,7 @@ type failureSearch struct {
 }
 
 // isOutdated reports whether to search again. That reads all of the job's reports, so not every failed run is reason enough.
-func (f failureSearch) isOutdated(s gridclient.Status) bool {
+func (f failureSearch) isOutdated(s progress.Status) bool {
 	return !f.found && s.FailedRuns > f.failedRuns && (s.FailedRuns > 2*f.failedRuns || s.Failed > f.failedUnits)
 }
 
@@ -207,16 +209,16 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.No
 
 // isFailureDue reports whether to show a job's first failure now. If the units' errors are printed at the end, a short job
 // would show the same error twice.
-func (n *notices) isFailureDue(s gridclient.Status) bool {
+func (n *notices) isFailureDue(s progress.Status) bool {
 	if !n.ReplaysErrors {
 		return !s.Complete()
 	}
-	return (s.State == gridclient.StateRunning || s.State == gridclient.StateHeld) && !s.Over() && time.Since(n.failedAt) >= failureDelay
+	return (s.State == progress.StateRunning || s.State == progress.StateHeld) && !s.Over() && time.Since(n.failedAt) >= failureDelay
 }
 
 // failsAtOnce reports whether a job whose errors are replayed is about to end because its first units have all failed. Its error explains the hold.
-func (n *notices) failsAtOnce(s gridclient.Status) bool {
-	return n.ReplaysErrors && s.State == gridclient.StateHeld && s.FailureLimit && !s.Stranded && s.Accepted == 0 && !n.isFailureDue(s)
+func (n *notices) failsAtOnce(s progress.Status) bool {
+	return n.ReplaysErrors && s.State == progress.StateHeld && s.FailureLimit && !s.Stranded && s.Accepted == 0 && !n.isFailureDue(s)
 }
 
 func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []notice.Notice) {
@@ -255,7 +257,7 @@ func firstFailure(ctx context.Context, j *job.Job) []string {
 	if u.Status == ledger.Open {
 		lines[0] += " (it will run again)"
 	}
-	outcome, err := j.Client().Outcome(ctx, *u.Run, u.Index, ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
+	outcome, err := j.Client().Files.Outcome(ctx, *u.Run, u.Index, ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
 	if err != nil {
 		return append(lines, "its error output cannot be fetched now: "+console.Clean(err.Error()))
 	}

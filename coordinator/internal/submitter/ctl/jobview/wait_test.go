@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 )
 
 func TestInstallationNeedsNoHint(t *testing.T) {
 	for _, preparing := range []bool{false, true} {
-		n := WaitReason(gridclient.Status{State: gridclient.StateRunning, Waiting: "a reason", Preparing: preparing})
+		n := WaitReason(progress.Status{State: progress.StateRunning, Waiting: "a reason", Preparing: preparing})
 		if n.Text == "" || (n.Hint == "") != preparing {
 			t.Errorf("preparing %t: %q", preparing, n)
 		}
@@ -24,11 +24,11 @@ func TestOneLineJobDelaysItsFirstFailure(t *testing.T) {
 		age   time.Duration
 		want  bool
 	}{
-		{gridclient.StateRunning, 0, false},
-		{gridclient.StateRunning, time.Minute, true},
-		{gridclient.StateIncomplete, time.Minute, false},
+		{progress.StateRunning, 0, false},
+		{progress.StateRunning, time.Minute, true},
+		{progress.StateIncomplete, time.Minute, false},
 	} {
-		if n.failedAt = time.Now().Add(-c.age); n.isFailureDue(gridclient.Status{State: c.state}) != c.want {
+		if n.failedAt = time.Now().Add(-c.age); n.isFailureDue(progress.Status{State: c.state}) != c.want {
 			t.Errorf("wrong for %+v", c)
 		}
 	}

@@ -19,6 +19,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/risk"
@@ -149,8 +151,8 @@ func ownFiles(con *console.Console, s Source, m *manifest.Manifest) []fs.FileInf
 // countOnGrid returns a draft.Options.CountPrograms, which connects only if it is called.
 func countOnGrid(ctx context.Context, login *logins.Login) func(string, []string) (map[string]tools.Count, error) {
 	return func(group string, programs []string) (counts map[string]tools.Count, err error) {
-		err = login.WithGrid(ctx, func(g *gridclient.Client) (err error) {
-			counts, err = g.CountPrograms(ctx, group, programs)
+		err = login.WithConn(ctx, func(g *connection.Conn) (err error) {
+			counts, err = preflight.CountPrograms(ctx, g, group, programs)
 			return err
 		})
 		return counts, err

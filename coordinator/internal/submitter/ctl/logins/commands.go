@@ -18,7 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -198,7 +198,7 @@ func logIn(ctx context.Context, con *console.Console, login *Login, token string
 	path := l.folder(name)
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	id, err := gridclient.Enrol(ctx, path, token)
+	id, err := connection.Enrol(ctx, path, token)
 	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "mkdir" {
 		return fmt.Errorf("make the folder for gridctl's login: %w", err)
 	} else if jobs.KindOf(err) == jobs.Unavailable { // the hint stays

@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
@@ -53,6 +54,11 @@ func (login *Login) MakeFolderAbsolute() (err error) {
 
 // Open connects to the grid with the login of the current context.
 func (login *Login) Open(ctx context.Context) (*gridclient.Client, error) {
+	return open(ctx, login, gridclient.Open)
+}
+
+// open calls connect with the options of the current context, and explains a missing login.
+func open[T any](ctx context.Context, login *Login, connect func(context.Context, gridclient.Options) (*T, error)) (*T, error) {
 	l, err := login.openLogins()
 	if err == nil {
 		err = l.checkCurrent()
@@ -61,13 +67,27 @@ func (login *Login) Open(ctx context.Context) (*gridclient.Client, error) {
 		return nil, err
 	}
 	notify := func(text string) { login.con.Infof("%s", text) }
-	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: login.Dial, OnRelay: func() {
+	g, err := connect(ctx, gridclient.Options{Login: l.folder(l.current), Dial: login.Dial, OnRelay: func() {
 		login.con.Notify(notice.Progressf("some agents cannot be reached from this machine: relaying through the coordinator"))
 	}, OnSleepers: notify, OnBusy: notify})
-	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
+	if missing, ok := errors.AsType[*connection.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)
 	}
 	return g, err
+}
+
+// WithConn is WithGrid for a command that works on no job.
+func (login *Login) WithConn(ctx context.Context, use func(*connection.Conn) error) error {
+	conn, err := open(ctx, login, func(_ context.Context, o gridclient.Options) (*connection.Conn, error) {
+		return connection.New(o.Options)
+	})
+	if err != nil {
+		return err
+	}
+	if err = conn.Connect(ctx); err == nil {
+		err = use(conn)
+	}
+	return errors.Join(err, conn.Close())
 }
 
 // WithGrid calls use with a client of the current context.

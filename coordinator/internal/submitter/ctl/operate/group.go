@@ -13,7 +13,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
@@ -48,7 +49,7 @@ func newGroupListCommand(con *console.Console, login *logins.Login) *cobra.Comma
 			return cmdline.Exactly("GROUP")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return listGroups(cmd.Context(), con, g, strings.Join(args, "")) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return listGroups(cmd.Context(), con, g, strings.Join(args, "")) })
 		},
 	}
 	cmdline.OutputFlag(cmd, &con.Format)
@@ -64,7 +65,7 @@ type groupChange struct {
 }
 
 // command makes cmd read its arguments into c, and then call run with an operator's connection.
-func (c *groupChange) command(login *logins.Login, cmd *cobra.Command, run func(context.Context, *gridclient.Client) error) *cobra.Command {
+func (c *groupChange) command(login *logins.Login, cmd *cobra.Command, run func(context.Context, *connection.Conn) error) *cobra.Command {
 	cmd.Flags().StringArrayVar(&c.submitters, "submitter", nil, "a submitter's `NAME` from their token, or 8 or more digits of their key's ID; repeatable")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -74,7 +75,7 @@ func (c *groupChange) command(login *logins.Login, cmd *cobra.Command, run func(
 		return manifest.CheckGroupName(c.name)
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error {
+		return login.WithConn(cmd.Context(), func(g *connection.Conn) error {
 			if g.Identity().Caller().Role != peer.Operator {
 				return errOperatorsOnly("group " + cmd.Name())
 			}
@@ -113,7 +114,7 @@ func newGroupAddCommand(con *console.Console, login *logins.Login) *cobra.Comman
 			"gridctl nodes --all. It may be off. Machines report their own host names, so use the IDs if in doubt. A reinstalled\n" +
 			"PC needs its ID until gridctl replace has retired its old entry.",
 		Example: "  gridctl group add finance pc-0142 3fa94c21 --submitter alice --submitter bob",
-	}, func(ctx context.Context, g *gridclient.Client) error {
+	}, func(ctx context.Context, g *connection.Conn) error {
 		return addToGroup(ctx, con, g, &c, login.Flags)
 	})
 	cmd.Flags().BoolVar(&c.confirm, "confirm", false, "resume a group that is suspended after the coordinator was restored")
@@ -129,12 +130,12 @@ func newGroupRemoveCommand(con *console.Console, login *logins.Login) *cobra.Com
 		Long: "remove applies to jobs that are submitted from now on. A removed machine can still read and run earlier jobs; to\n" +
 			"stop that, revoke it or cancel those jobs.",
 		Example: "  gridctl group remove finance pc-0142 --submitter bob\n  gridctl group remove finance --all",
-	}, func(ctx context.Context, g *gridclient.Client) error { return removeFromGroup(ctx, con, g, &c, all) })
+	}, func(ctx context.Context, g *connection.Conn) error { return removeFromGroup(ctx, con, g, &c, all) })
 	cmd.Flags().BoolVar(&all, "all", false, "remove the whole group")
 	return cmd
 }
 
-func addToGroup(ctx context.Context, con *console.Console, g *gridclient.Client, c *groupChange, loginFlags []string) error {
+func addToGroup(ctx context.Context, con *console.Console, g *connection.Conn, c *groupChange, loginFlags []string) error {
 	if len(c.machines)+len(c.submitters) == 0 && !c.confirm {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "group add: expected machines or --submitter"), "gridctl nodes --all lists the machines")
 	}
@@ -146,11 +147,8 @@ func addToGroup(ctx context.Context, con *console.Console, g *gridclient.Client,
 	if err != nil {
 		return err
 	}
-	var group *gridv1.GroupState
-	if err := g.CallGroups(ctx, func(ctx context.Context, client gridv1.GroupsClient) (err error) {
-		group, err = client.Add(ctx, c.request(machines))
-		return err
-	}); err != nil {
+	group, err := g.AskCoordinator(ctx, "a group", gridv1.NewGroupsClient, gridv1.GroupsClient.Add, c.request(machines))
+	if err != nil {
 		return err
 	}
 	for _, m := range machines {
@@ -160,7 +158,7 @@ func addToGroup(ctx context.Context, con *console.Console, g *gridclient.Client,
 	return nil
 }
 
-func removeFromGroup(ctx context.Context, con *console.Console, g *gridclient.Client, c *groupChange, all bool) error {
+func removeFromGroup(ctx context.Context, con *console.Console, g *connection.Conn, c *groupChange, all bool) error {
 	if namesSome := len(c.machines)+len(c.submitters) > 0; namesSome == all {
 		return jobs.Errorf(jobs.Invalid, "group remove: expected either machines and --submitter, or --all")
 	}
@@ -184,11 +182,8 @@ func removeFromGroup(ctx context.Context, con *console.Console, g *gridclient.Cl
 		}
 		machines = append(append(machines, m), earlier...) // An earlier key of the PC must not keep its access.
 	}
-	var group *gridv1.GroupState
-	if err := g.CallGroups(ctx, func(ctx context.Context, client gridv1.GroupsClient) (err error) {
-		group, err = client.Remove(ctx, c.request(machines))
-		return err
-	}); err != nil {
+	group, err := g.AskCoordinator(ctx, "a group", gridv1.NewGroupsClient, gridv1.GroupsClient.Remove, c.request(machines))
+	if err != nil {
 		return err
 	}
 	for _, m := range machines {
@@ -230,7 +225,7 @@ func summarizeGroup(con *console.Console, group *gridv1.GroupState) {
 }
 
 func warnOfGroup(con *console.Console, group *gridv1.GroupState) {
-	for _, warning := range gridclient.GroupWarnings(group) {
+	for _, warning := range preflight.GroupWarnings(group) {
 		con.Warn(warning)
 	}
 	if name := console.Clean(group.GetName()); group.GetSuspended() {
@@ -299,7 +294,7 @@ func (v groupView) rows() (rows [][]string) {
 	return rows
 }
 
-func listGroups(ctx context.Context, con *console.Console, g *gridclient.Client, name string) error {
+func listGroups(ctx context.Context, con *console.Console, g *connection.Conn, name string) error {
 	groups, err := g.Groups(ctx, name)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -73,21 +73,17 @@ func errOperatorsOnly(command string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for operators", command), "log in with a token from `gridcoordinator token --role operator`")
 }
 
-// callAsOperator makes one call to the coordinator, on behalf of a command that is for operators.
-func callAsOperator(ctx context.Context, g *gridclient.Client, command string, call func(context.Context, grpc.ClientConnInterface) error) error {
+// askAsOperator is connection.Conn.AskCoordinator on behalf of a command that is for operators.
+func askAsOperator[S, Q, R any](ctx context.Context, g *connection.Conn, command string, service func(grpc.ClientConnInterface) S, method connection.Method[S, Q, R], req Q) (none R, _ error) {
 	if g.Identity().Caller().Role != peer.Operator {
-		return errOperatorsOnly(command)
+		return none, errOperatorsOnly(command)
 	}
-	return g.CallCoordinator(ctx, command, call)
+	return g.AskCoordinator(ctx, command, service, method, req)
 }
 
 // fetchInventory asks the coordinator for all machines, including those that have left, on behalf of a command.
-func fetchInventory(ctx context.Context, g *gridclient.Client, command string) ([]machineView, error) {
-	var reply *gridv1.InventoryReply
-	err := callAsOperator(ctx, g, command, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewInventoryClient(conn).List(ctx, &gridv1.InventoryRequest{WithLeft: true})
-		return err
-	})
+func fetchInventory(ctx context.Context, g *connection.Conn, command string) ([]machineView, error) {
+	reply, err := askAsOperator(ctx, g, command, gridv1.NewInventoryClient, gridv1.InventoryClient.List, &gridv1.InventoryRequest{WithLeft: true})
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +119,7 @@ func fetchInventory(ctx context.Context, g *gridclient.Client, command string) (
 	return views, nil
 }
 
-func listEnrolled(ctx context.Context, con *console.Console, g *gridclient.Client) error {
+func listEnrolled(ctx context.Context, con *console.Console, g *connection.Conn) error {
 	machines, err := fetchInventory(ctx, g, "nodes --all")
 	if err != nil {
 		return err

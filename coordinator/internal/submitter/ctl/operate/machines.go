@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 )
@@ -56,7 +56,7 @@ type machineMatch struct {
 }
 
 // lookUpEnrolled looks names up in the inventory, on behalf of a command. It fails if any name is wrong, so that a typo changes nothing.
-func lookUpEnrolled(ctx context.Context, g *gridclient.Client, command string, names []string) (matches []machineMatch, _ error) {
+func lookUpEnrolled(ctx context.Context, g *connection.Conn, command string, names []string) (matches []machineMatch, _ error) {
 	all, err := fetchInventory(ctx, g, command)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func lookUpEnrolled(ctx context.Context, g *gridclient.Client, command string, n
 }
 
 // findEnrolled is for commands that grant no access. It warns of each replaced machine that a host name has skipped.
-func findEnrolled(ctx context.Context, con *console.Console, g *gridclient.Client, command string, names []string) (machines []machineView, _ error) {
+func findEnrolled(ctx context.Context, con *console.Console, g *connection.Conn, command string, names []string) (machines []machineView, _ error) {
 	matches, err := lookUpEnrolled(ctx, g, command, names)
 	for _, m := range matches {
 		for _, old := range m.earlier {

@@ -7,7 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -39,12 +39,12 @@ func NewMailCommand(con *console.Console, login *logins.Login) *cobra.Command {
 			if len(args) == 1 {
 				off = new(args[0] == "off")
 			}
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error {
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error {
 				if g.Identity().Caller().Role != peer.Submitter {
 					return jobs.WithHint(jobs.Errorf(jobs.Denied, "this login is an operator's, and only submitters get mails"),
 						"gridcoordinator mail sets a submitter's address")
 				}
-				s, err := g.MailSubscription(cmd.Context(), off)
+				s, err := g.AskCoordinator(cmd.Context(), "mail", gridv1.NewMailClient, gridv1.MailClient.Subscription, &gridv1.MailSubscriptionRequest{Off: off})
 				if err != nil {
 					return err
 				}

@@ -5,13 +5,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -27,7 +26,7 @@ func NewDrainCommand(con *console.Console, login *logins.Login) *cobra.Command {
 		Example: "  gridctl drain pc-0142 3fa94c21",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, true) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, true) })
 		},
 	}
 }
@@ -41,22 +40,18 @@ func NewUndrainCommand(con *console.Console, login *logins.Login) *cobra.Command
 		Example: "  gridctl undrain pc-0142",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, false) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return setDrained(cmd.Context(), con, g, cmd.Name(), args, false) })
 		},
 	}
 }
 
-func setDrained(ctx context.Context, con *console.Console, g *gridclient.Client, verb string, names []string, drained bool) error {
+func setDrained(ctx context.Context, con *console.Console, g *connection.Conn, verb string, names []string, drained bool) error {
 	machines, err := findEnrolled(ctx, con, g, verb, names)
 	if err != nil {
 		return err
 	}
 	for _, m := range machines {
-		var reply *gridv1.DrainReply
-		err := g.CallCoordinator(ctx, verb, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			reply, err = gridv1.NewInventoryClient(conn).Drain(ctx, &gridv1.DrainRequest{Id: m.id[:], Drained: drained})
-			return err
-		})
+		reply, err := g.AskCoordinator(ctx, verb, gridv1.NewInventoryClient, gridv1.InventoryClient.Drain, &gridv1.DrainRequest{Id: m.id[:], Drained: drained})
 		switch {
 		case err != nil:
 			return err
@@ -81,22 +76,19 @@ func NewClearFaultsCommand(con *console.Console, login *logins.Login) *cobra.Com
 		Example: "  gridctl clear-faults pc-0142",
 		Args:    someMachines,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return clearFaults(cmd.Context(), con, g, args) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return clearFaults(cmd.Context(), con, g, args) })
 		},
 	}
 }
 
-func clearFaults(ctx context.Context, con *console.Console, g *gridclient.Client, names []string) error {
+func clearFaults(ctx context.Context, con *console.Console, g *connection.Conn, names []string) error {
 	machines, err := findEnrolled(ctx, con, g, "clear-faults", names)
 	if err != nil {
 		return err
 	}
 	for _, m := range machines {
-		var reply *gridv1.ClearFaultsReply
-		if err := callAsOperator(ctx, g, "clear-faults", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			reply, err = gridv1.NewInventoryClient(conn).ClearFaults(ctx, &gridv1.ClearFaultsRequest{Id: m.id[:]})
-			return err
-		}); err != nil {
+		reply, err := askAsOperator(ctx, g, "clear-faults", gridv1.NewInventoryClient, gridv1.InventoryClient.ClearFaults, &gridv1.ClearFaultsRequest{Id: m.id[:]})
+		if err != nil {
 			return err
 		}
 		if reply.GetCleared() == 0 {
@@ -120,12 +112,12 @@ func NewReplaceCommand(con *console.Console, login *logins.Login) *cobra.Command
 		Example: "  gridctl replace 02ed03c2 5be1a7d0",
 		Args:    cmdline.Exactly("OLD NEW"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return replaceMachine(cmd.Context(), con, g, args, login.Flags) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return replaceMachine(cmd.Context(), con, g, args, login.Flags) })
 		},
 	}
 }
 
-func replaceMachine(ctx context.Context, con *console.Console, g *gridclient.Client, names, loginFlags []string) error {
+func replaceMachine(ctx context.Context, con *console.Console, g *connection.Conn, names, loginFlags []string) error {
 	matches, err := lookUpEnrolled(ctx, g, "replace", names)
 	if err != nil {
 		return err
@@ -138,11 +130,8 @@ func replaceMachine(ctx context.Context, con *console.Console, g *gridclient.Cli
 		return err
 	}
 	old, successor := machines[0], machines[1]
-	var reply *gridv1.ReplaceReply
-	if err := callAsOperator(ctx, g, "replace", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewLifecycleClient(conn).Replace(ctx, &gridv1.ReplaceRequest{Old: old.id[:], Successor: successor.id[:]})
-		return err
-	}); err != nil {
+	reply, err := askAsOperator(ctx, g, "replace", gridv1.NewLifecycleClient, gridv1.LifecycleClient.Replace, &gridv1.ReplaceRequest{Old: old.id[:], Successor: successor.id[:]})
+	if err != nil {
 		return err
 	}
 	for _, group := range reply.GetGroups() {

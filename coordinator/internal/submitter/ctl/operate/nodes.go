@@ -13,7 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 )
 
@@ -33,7 +33,7 @@ func NewNodesCommand(con *console.Console, login *logins.Login) *cobra.Command {
 	}
 	all := cmd.Flags().Bool("all", false, "list every enrolled machine (operators)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error {
+		return login.WithConn(cmd.Context(), func(g *connection.Conn) error {
 			if *all {
 				return listEnrolled(cmd.Context(), con, g)
 			}
@@ -55,7 +55,7 @@ type nodeView struct {
 	Address string `json:"address"`
 }
 
-func listNodes(ctx context.Context, con *console.Console, g *gridclient.Client) error {
+func listNodes(ctx context.Context, con *console.Console, g *connection.Conn) error {
 	d, agents, cores := nodesData(g.Members())
 	con.Infof("%s, %s offered, as %s sees them", program.Count(agents, "agent"), program.Count(cores, "core"), g.MembersSource())
 	mayBeTooOld := func(m peer.Member) bool { return m.Draining || m.HasOldProtocol() }
@@ -66,7 +66,7 @@ func listNodes(ctx context.Context, con *console.Console, g *gridclient.Client) 
 }
 
 // noteTooOld tells an operator which machines are drained because their agents are too old. Only the coordinator knows their versions.
-func noteTooOld(ctx context.Context, con *console.Console, g *gridclient.Client) {
+func noteTooOld(ctx context.Context, con *console.Console, g *connection.Conn) {
 	machines, err := fetchInventory(ctx, g, "checking the agents' versions")
 	if err != nil {
 		con.Infof("%s", err.Error()) // The list itself does not need the coordinator.

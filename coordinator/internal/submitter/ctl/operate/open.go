@@ -44,18 +44,15 @@ func NewOpenCommand(con *console.Console, login *logins.Login) *cobra.Command {
 func openWebUI(ctx context.Context, con *console.Console, g *gridclient.Client, args []string, show bool) error {
 	req := &gridv1.OpenRequest{}
 	if len(args) == 1 {
-		job, err := g.FindJob(ctx, args[0])
+		job, err := g.Jobs.FindJob(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		req.Job = job.ID[:]
 	}
 	var ends grpcpeer.Peer
-	var reply *gridv1.OpenReply
-	if err := g.CallCoordinator(ctx, "the page", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewPageClient(conn).Open(ctx, req, grpc.Peer(&ends))
-		return err
-	}); err != nil {
+	reply, err := g.AskCoordinator(ctx, "the page", gridv1.NewPageClient, gridv1.PageClient.Open, req, grpc.Peer(&ends))
+	if err != nil {
 		return err
 	}
 	link, err := url.Parse(reply.GetUrl())

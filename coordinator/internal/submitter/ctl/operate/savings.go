@@ -14,7 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/quantity"
@@ -49,7 +49,7 @@ func NewSavingsCommand(con *console.Console, login *logins.Login) *cobra.Command
 			if err != nil {
 				return err
 			}
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return showSavings(cmd.Context(), con, g, from, to) })
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error { return showSavings(cmd.Context(), con, g, from, to) })
 		},
 	}
 	cmdline.OutputFlag(cmd, &con.Format, console.FormatCSV)
@@ -58,7 +58,7 @@ func NewSavingsCommand(con *console.Console, login *logins.Login) *cobra.Command
 	return cmd
 }
 
-func showSavings(ctx context.Context, con *console.Console, g *gridclient.Client, from, to time.Time) error {
+func showSavings(ctx context.Context, con *console.Console, g *connection.Conn, from, to time.Time) error {
 	reply, err := g.Accounts(ctx, from, to)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -10,12 +11,14 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/program"
 	"idlegrid/agent/release"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/submitter/releasedir"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -54,12 +57,9 @@ func newRolloutCommand(con *console.Console, login *logins.Login, call rolloutCa
 	cmd := &cobra.Command{
 		Use: name, Short: short, Long: long, Example: "  gridctl upgrade " + name, Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error {
-				var status *gridv1.UpgradeStatus
-				if err := callAsOperator(cmd.Context(), g, "upgrade "+name, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-					status, err = call(gridv1.NewUpgradesClient(conn), ctx, &gridv1.UpgradeRequest{})
-					return err
-				}); err != nil {
+			return login.WithConn(cmd.Context(), func(g *connection.Conn) error {
+				status, err := askAsOperator(cmd.Context(), g, "upgrade "+name, gridv1.NewUpgradesClient, call, &gridv1.UpgradeRequest{})
+				if err != nil {
 					return err
 				}
 				return showRollout(con, status)
@@ -95,7 +95,7 @@ func startUpgrade(ctx context.Context, con *console.Console, login *logins.Login
 	if err != nil {
 		return err
 	}
-	return login.WithGrid(ctx, func(g *gridclient.Client) error {
+	return login.WithConn(ctx, func(g *connection.Conn) error {
 		status, err := startRollout(ctx, con, g, folder)
 		if err != nil {
 			return err
@@ -115,15 +115,12 @@ func startUpgrade(ctx context.Context, con *console.Console, login *logins.Login
 }
 
 // startRollout sends the packages that the coordinator lacks, and starts the rollout.
-func startRollout(ctx context.Context, con *console.Console, g *gridclient.Client, folder *releasedir.Folder) (*gridv1.UpgradeStatus, error) {
+func startRollout(ctx context.Context, con *console.Console, g *connection.Conn, folder *releasedir.Folder) (*gridv1.UpgradeStatus, error) {
 	req := &gridv1.StartUpgradeRequest{Release: &gridv1.SignedRelease{List: folder.Signed.List, Signatures: folder.Signed.Signatures}}
 	unsent := slices.Clone(folder.Release.Packages)
 	for {
-		var reply *gridv1.StartUpgradeReply
-		if err := callAsOperator(ctx, g, "upgrade start", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			reply, err = gridv1.NewUpgradesClient(conn).Start(ctx, req)
-			return err
-		}); err != nil || len(reply.GetMissing()) == 0 {
+		reply, err := askAsOperator(ctx, g, "upgrade start", gridv1.NewUpgradesClient, gridv1.UpgradesClient.Start, req)
+		if err != nil || len(reply.GetMissing()) == 0 {
 			return reply.GetStatus(), err
 		}
 		for _, digest := range reply.GetMissing() {
@@ -139,7 +136,7 @@ func startRollout(ctx context.Context, con *console.Console, g *gridclient.Clien
 				return nil, err
 			}
 			con.Infof("sending %s (%s)", p.File, console.Bytes(p.Size))
-			if err := g.SendPackage(ctx, data); err != nil {
+			if err := sendPackage(ctx, g, data); err != nil {
 				return nil, fmt.Errorf("send %s to the coordinator: %w", p.File, err)
 			}
 		}
@@ -169,4 +166,16 @@ func rolloutWarnings(status *gridv1.UpgradeStatus, signers []string) (warnings [
 		warnings = append(warnings, fmt.Sprintf("release %s is older than the version on %s, which will refuse it", status.GetVersion(), program.Count(newer, "machine")))
 	}
 	return warnings
+}
+
+// sendPackage uploads a package of an agent release to the coordinator.
+func sendPackage(ctx context.Context, g *connection.Conn, data []byte) error {
+	to, err := g.Coordinator(ctx)
+	if err == nil {
+		err = g.RetryBusy(ctx, peer.Coordinator, connection.BusyTimeout, func() error {
+			_, err := new(blobs.Client).Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
+			return err
+		})
+	}
+	return connection.NeedsCoordinator("upgrade start", err)
 }

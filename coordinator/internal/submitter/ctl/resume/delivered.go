@@ -11,7 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/delivery"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -77,7 +77,7 @@ func keep(con *console.Console, login *logins.Login, commandLine []string, cmd *
 // than the last one of the current folder, or one beside or after which an undelivered command has run there.
 func findDelivered(store pending.Store, l pending.Listing, args []string) *undo.Delivery {
 	here, all := provenance.Resolved("."), undo.Deliveries()
-	i := slices.IndexFunc(all, func(d undo.Delivery) bool { return len(args) > 0 && gridclient.IsIDPrefix(args[0], jobs.JobID(d.Job)) })
+	i := slices.IndexFunc(all, func(d undo.Delivery) bool { return len(args) > 0 && catalog.IsIDPrefix(args[0], jobs.JobID(d.Job)) })
 	if i < 0 {
 		i = slices.IndexFunc(all, func(d undo.Delivery) bool { return d.Folder == here && !d.Superseded })
 		isLater := func(r pending.Record) bool {

@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -92,7 +93,7 @@ func candidates(l pending.Listing, args []string) pending.Listing {
 		if len(args) == 0 {
 			return r.Ended
 		}
-		return (r.Ended || r.Name != args[0]) && !gridclient.IsIDPrefix(args[0], r.Job)
+		return (r.Ended || r.Name != args[0]) && !catalog.IsIDPrefix(args[0], r.Job)
 	}
 	l.Interrupted = slices.DeleteFunc(slices.Clone(l.Interrupted), isOther)
 	l.Running = slices.DeleteFunc(slices.Clone(l.Running), isOther)
@@ -149,7 +150,7 @@ func runResume(ctx context.Context, con *console.Console, login *logins.Login, s
 		return login.WithGrid(ctx, func(g *gridclient.Client) error {
 			j, err := job.Open(ctx, g, id.String(), job.Options{Notify: con.Notify})
 			if jobs.KindOf(err) == jobs.NotFound {
-				return explainUnknownJob(ctx, g, claim)
+				return explainUnknownJob(ctx, g.Jobs, claim)
 			} else if err != nil {
 				return err
 			}
@@ -189,9 +190,9 @@ func confirmTerminalOutput(ctx context.Context, con *console.Console, login *log
 }
 
 // explainUnknownJob returns the error for a job that no peer knows. It abandons the command unless an absent peer may have the job.
-func explainUnknownJob(ctx context.Context, g *gridclient.Client, claim *pending.Claim) error {
+func explainUnknownJob(ctx context.Context, known *catalog.Catalog, claim *pending.Claim) error {
 	id := claim.Job
-	if !g.IsUnknown(ctx, id) {
+	if !known.IsUnknown(ctx, id) {
 		return jobs.Errorf(jobs.Unavailable, "the machines that are online do not know job %s", id.Short())
 	}
 	claim.Concluded = true
@@ -266,7 +267,7 @@ func Offer(ctx context.Context, con *console.Console, login *logins.Login, comma
 // discardIfUnknown deletes the record of a command that was killed before its job was admitted, and reports whether it has done so.
 func discardIfUnknown(ctx context.Context, con *console.Console, login *logins.Login, store pending.Store, id jobs.JobID) (discarded bool) {
 	err := login.WithGrid(ctx, func(g *gridclient.Client) error {
-		if discarded = g.IsUnknown(ctx, id); !discarded {
+		if discarded = g.Jobs.IsUnknown(ctx, id); !discarded {
 			return nil
 		}
 		claim, err := store.Claim(id)

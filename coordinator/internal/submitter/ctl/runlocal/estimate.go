@@ -23,7 +23,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/estimate"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/preflight"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -94,7 +95,7 @@ func runEstimate(ctx context.Context, con *console.Console, login *logins.Login,
 		return err
 	}
 	pool := poolFacts{prices: defaults.Costs, pricesAreDefaults: true}
-	if err := login.WithGrid(ctx, func(g *gridclient.Client) error { return pool.ask(ctx, g, m) }); err != nil {
+	if err := login.WithConn(ctx, func(g *connection.Conn) error { return pool.ask(ctx, g, m) }); err != nil {
 		con.Infof("using default prices: %s", err.Error())
 	}
 	if o.poolCores > 0 {
@@ -113,8 +114,8 @@ type poolFacts struct {
 }
 
 // ask fills in what the grid reports, and leaves the rest unchanged after an error.
-func (pool *poolFacts) ask(ctx context.Context, g *gridclient.Client, m *manifest.Manifest) error {
-	group, err := g.GroupOf(ctx, m)
+func (pool *poolFacts) ask(ctx context.Context, g *connection.Conn, m *manifest.Manifest) error {
+	group, err := preflight.GroupOf(ctx, g, m)
 	if err != nil {
 		return err
 	}

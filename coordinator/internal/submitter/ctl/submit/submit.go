@@ -21,6 +21,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/submitting"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
@@ -125,7 +127,7 @@ func (s *submission) submitDraft(ctx context.Context, g *gridclient.Client, d *d
 			if s.results.Wait { // The record comes first, because the process may be killed at any moment of the upload.
 				s.claim = resume.Record(s.con, s.login, s.invocation, id, m, &s.results, spec.Dir)
 			}
-			defer s.con.ShowBytes("uploading", g.Uploads.Bytes)()
+			defer s.con.ShowBytes("uploading", g.Submitter.Uploads.Bytes)()
 			return s.explainUpload(upload())
 		},
 	})
@@ -164,7 +166,7 @@ func (s *submission) explainUpload(err error) error {
 	if err == nil || s.claim == nil {
 		return err
 	}
-	if _, mayRun := errors.AsType[*gridclient.MayRunError](err); mayRun {
+	if _, mayRun := errors.AsType[*submitting.MayRunError](err); mayRun {
 		return jobs.WithHint(err, "the coordinator may have admitted it anyway; to check that and continue: %s", s.login.ResumeCommand(s.claim.Job))
 	}
 	s.claim.Concluded = true
@@ -204,7 +206,7 @@ func readingProgress(ctx context.Context, con *console.Console, spec *jobfile.Sp
 // noteNoAgent reports that a new job waits for an agent, and counts the PCs that are asleep or off.
 func noteNoAgent(ctx context.Context, con *console.Console, j *job.Job) {
 	con.Infof("no agent is online yet: the coordinator delivers the job when one joins, is undrained or leaves a metered network")
-	all, err := j.Client().Explanations(ctx, j.Runs())
+	all, err := waiting.Explanations(ctx, j.Client().Conn, j.Runs())
 	if err != nil { // The job is submitted, so the command must not fail.
 		con.Infof("cannot ask the coordinator whether PCs are asleep: %s", err.Error())
 		return

@@ -17,6 +17,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -51,7 +53,7 @@ type describeView struct {
 	Failures []failureView `json:"failures"` // the first console.MaxListed
 	Problems []string      `json:"problems"` // what could not be found out
 
-	shown    gridclient.Status // with retries and reused results
+	shown    progress.Status // with retries and reused results
 	manifest *manifest.Manifest
 	inputs   []manifest.Input // nil: not known now
 	mine     bool             // the submitter is who asks
@@ -108,7 +110,7 @@ type failureView struct {
 }
 
 func runDescribe(ctx context.Context, con *console.Console, login *logins.Login, name string) error {
-	ctx = gridclient.WithoutWaking(ctx)
+	ctx = sleepers.WithoutWaking(ctx)
 	return login.WithJobs(ctx, []string{name}, func(_ *gridclient.Client, list []*job.Job) error {
 		s := list[0].Status(ctx)
 		v := describeJob(ctx, s)
@@ -177,7 +179,7 @@ func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest
 
 // addInputs fetches the list of inputs. Its holders forget it some time after the job ended.
 func (v *describeView) addInputs(ctx context.Context, j *job.Job) error {
-	m, read, err := j.Client().Contents(ctx, j.Selected())
+	m, read, err := j.Client().Files.Contents(ctx, j.Selected())
 	if err != nil {
 		return err
 	}
@@ -245,7 +247,7 @@ func (v *describeView) addShards(ctx context.Context, j *job.Job) {
 		v.Shards[n] = shardView{Shard: shard.Shard, Stewards: make([]stewardView, len(stewards))}
 		for i, m := range stewards {
 			group.Go(func() error {
-				v.Shards[n].Stewards[i] = askSteward(ctx, g, shard, m)
+				v.Shards[n].Stewards[i] = askSteward(ctx, g.Progress, shard, m)
 				return nil
 			})
 		}
@@ -254,9 +256,9 @@ func (v *describeView) addShards(ctx context.Context, j *job.Job) {
 	v.addWorkers(g.Members())
 }
 
-func askSteward(ctx context.Context, g *gridclient.Client, shard jobs.ShardID, m peer.Member) stewardView {
+func askSteward(ctx context.Context, tracker *progress.Tracker, shard jobs.ShardID, m peer.Member) stewardView {
 	s := stewardView{ID: m.ID.String(), short: m.ID.Short(), Class: m.Class.String()}
-	if r, err := g.Summary(ctx, shard, m); err == nil {
+	if r, err := tracker.Summary(ctx, shard, m); err == nil {
 		s.Answers, s.Open, s.Accepted, s.Failed, s.lessees = true, r.GetOpen(), r.GetAccepted()+r.GetSealed(), r.GetFailed(), r.GetLessees()
 	}
 	return s

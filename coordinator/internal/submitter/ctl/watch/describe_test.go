@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
@@ -13,8 +13,8 @@ import (
 func TestDescribeWithoutAnswers(t *testing.T) {
 	silent := stewardView{short: "aabbccdd", Class: "laptop"}
 	v := &describeView{
-		Document: job.Document{Status: gridclient.Status{Submitter: jobs.KeyID{1}.String()}},
-		shown:    gridclient.Status{Units: 5, State: gridclient.StateUnknown},
+		Document: job.Document{Status: progress.Status{Submitter: jobs.KeyID{1}.String()}},
+		shown:    progress.Status{Units: 5, State: progress.StateUnknown},
 		Manifest: manifestView{Shards: maxShards + 2, Bundle: 1},
 		Shards:   []shardView{{Shard: 0, Stewards: []stewardView{silent}}, {Shard: 1}},
 		Workers:  []workerView{{ID: jobs.KeyID{2}.String()}},

@@ -14,6 +14,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/download"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -126,21 +129,21 @@ func unitLogs(ctx context.Context, con *console.Console, g *gridclient.Client, u
 			return err
 		}
 	}
-	tries, err := g.Tries(ctx, *u.Run, u.Index, o.all)
+	tries, err := g.Progress.Tries(ctx, *u.Run, u.Index, o.all)
 	if err != nil {
 		return err
 	}
 	if len(tries) == 0 {
 		if !o.follow {
-			err = printer.PrintLive(g.NewOutputReader(*u.Run, u.Index).Next(ctx))
+			err = printer.PrintLive(g.Progress.NewOutputReader(*u.Run, u.Index).Next(ctx))
 		}
-		return cmp.Or(err, printer.Flush(), noReport(ctx, g, u))
+		return cmp.Or(err, printer.Flush(), noReport(ctx, g.Progress, u))
 	}
 	if o.all {
 		return printTries(ctx, con, g, u, tries, o)
 	}
 	t := tries[0]
-	err = printTry(ctx, g, u, t, printer)
+	err = printTry(ctx, g.Files, u, t, printer)
 	if ledger.IsStopped(t.Failure) && t.Outcome.IsZero() {
 		con.Infof("unit %d was stopped, and no PC returned any output", u.number)
 	} else if t.Failure.Failed() { // also where nobody has what it wrote
@@ -153,8 +156,8 @@ func unitLogs(ctx context.Context, con *console.Console, g *gridclient.Client, u
 func printTries(ctx context.Context, con *console.Console, g *gridclient.Client, u loggedUnit, tries []ledger.Try, o logsOptions) (lost error) {
 	for i, t := range tries {
 		con.Infof("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
-		if err := printTry(ctx, g, u, t, jobview.NewUnitPrinter(con, o.Streams)); err != nil {
-			if gridclient.IsLocalError(err) || ctx.Err() != nil {
+		if err := printTry(ctx, g.Files, u, t, jobview.NewUnitPrinter(con, o.Streams)); err != nil {
+			if connection.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
 			con.Infof("its output is unavailable")
@@ -173,12 +176,12 @@ func result(f jobs.Failure) string {
 
 // noReport says that there is nothing to print, and why, as far as anybody knows: which units an agent works on
 // is between it and the steward.
-func noReport(ctx context.Context, g *gridclient.Client, u loggedUnit) error {
+func noReport(ctx context.Context, tracker *progress.Tracker, u loggedUnit) error {
 	err := jobs.Errorf(jobs.NotFound, "unit %d has no report yet", u.number)
-	if state := g.Ended(u.Run.ID, u.Run.Manifest.Expires); state != "" {
+	if state := tracker.Ended(u.Run.ID, u.Run.Manifest.Expires); state != "" {
 		return cmdline.Incomplete(jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", u.number, state))
 	}
-	switch r := g.ShardSummary(ctx, gridclient.ShardOf(*u.Run, u.Index)); {
+	switch r := tracker.ShardSummary(ctx, progress.ShardOf(*u.Run, u.Index)); {
 	case r == nil:
 	case r.GetLent() == 0:
 		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet, and no agent has it now", u.number)
@@ -191,8 +194,8 @@ func noReport(ctx context.Context, g *gridclient.Client, u loggedUnit) error {
 }
 
 // printTry fetches what a run of a unit wrote, and prints it.
-func printTry(ctx context.Context, g *gridclient.Client, u loggedUnit, t ledger.Try, p *jobview.UnitPrinter) error {
-	outcome, err := g.Outcome(ctx, *u.Run, u.Index, t)
+func printTry(ctx context.Context, files *download.Downloader, u loggedUnit, t ledger.Try, p *jobview.UnitPrinter) error {
+	outcome, err := files.Outcome(ctx, *u.Run, u.Index, t)
 	if err != nil {
 		return fmt.Errorf("unit %d: %w", u.number, err)
 	}
@@ -243,13 +246,13 @@ func failedLogs(ctx context.Context, con *console.Console, j *job.Job) error {
 
 // followUnit prints a unit's live output until the unit is no longer open.
 func followUnit(ctx context.Context, con *console.Console, g *gridclient.Client, u loggedUnit, p *jobview.UnitPrinter) error {
-	reader, monitor := g.NewOutputReader(*u.Run, u.Index), job.Watch(g, []*job.Job{job.Of(g, *u.Run, job.Options{KeepRetry: true, Observer: true})})
-	for tick, first := time.Tick(gridclient.PollEvery), true; ; first = false {
+	reader, monitor := g.Progress.NewOutputReader(*u.Run, u.Index), job.Watch(g, []*job.Job{job.Of(g, *u.Run, job.Options{KeepRetry: true, Observer: true})})
+	for tick, first := time.Tick(progress.PollEvery), true; ; first = false {
 		if reply := reader.Next(ctx); reply != nil {
 			if err := p.PrintLive(reply); err != nil {
 				return err
 			}
-		} else if status := monitor.Poll(ctx)[0]; status.Over() || g.UnitStatus(ctx, *u.Run, u.Index) != ledger.Open {
+		} else if status := monitor.Poll(ctx)[0]; status.Over() || g.Progress.UnitStatus(ctx, *u.Run, u.Index) != ledger.Open {
 			return context.Cause(ctx)
 		} else if err := monitor.Refusal(); err != nil {
 			return err

@@ -16,6 +16,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft/parallel"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/warnings"
@@ -48,7 +51,7 @@ func NewStatusCommand(con *console.Console, login *logins.Login) *cobra.Command 
 }
 
 func runStatus(ctx context.Context, con *console.Console, login *logins.Login, args []string) error {
-	ctx = gridclient.WithoutWaking(ctx)
+	ctx = sleepers.WithoutWaking(ctx)
 	return withMonitor(ctx, con, login, args, func(g *gridclient.Client, monitor *job.Monitor) error {
 		list := monitor.Jobs()
 		all := job.Statuses(ctx, list)
@@ -56,7 +59,7 @@ func runStatus(ctx context.Context, con *console.Console, login *logins.Login, a
 			return context.Cause(ctx)
 		}
 		if len(list) == 0 {
-			noJobs(con, g)
+			noJobs(con, g.Conn)
 		}
 		for _, s := range all {
 			con.Notify(jobview.WaitReason(s.Status))
@@ -89,7 +92,7 @@ func showOneStatus(ctx context.Context, con *console.Console, s job.Status) erro
 		return err
 	}
 	run := s.Active()
-	leased := s.Of.Client().LeasedUnits(ctx, run)
+	leased := s.Of.Client().Progress.LeasedUnits(ctx, run)
 	for _, u := range leased {
 		u.Unit = s.Of.NumberOf(run, min(u.GetUnit(), run.Manifest.Units-1))
 	}
@@ -101,8 +104,8 @@ func showOneStatus(ctx context.Context, con *console.Console, s job.Status) erro
 
 // noJobs says that a person has no live jobs, as far as anybody knows who is here: a coordinator that lost its disk learns of
 // them from the agents.
-func noJobs(con *console.Console, g *gridclient.Client) {
-	if !gridclient.HasStewards(g.Members()) {
+func noJobs(con *console.Console, conn *connection.Conn) {
+	if !connection.HasStewards(conn.Members()) {
 		con.Infof("the coordinator knows of no live jobs of yours, and no agent is online to ask")
 		return
 	}
@@ -128,7 +131,7 @@ func statusData(con *console.Console, views []statusView) console.Data {
 	return d
 }
 
-func statusRow(s gridclient.Status) []string {
+func statusRow(s progress.Status) []string {
 	return []string{
 		s.Job.Short(), s.Name, s.State, jobview.DoneText(s), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
 		cpuText(max(s.CPU, s.Spent)), keptText(s),
@@ -144,13 +147,13 @@ func cpuText(seconds float64) string {
 // noteStatus prints the facts about a job that its table lacks.
 func noteStatus(con *console.Console, s job.Status) {
 	switch s.State {
-	case gridclient.StateUnknown:
+	case progress.StateUnknown:
 		con.Infof("no steward of this job answers: its state is unavailable, but not lost")
-	case gridclient.StateSealed:
+	case progress.StateSealed:
 		con.Infof("its results were fetched and the job sealed: the agents delete its files an hour later")
-	case gridclient.StateCancelled:
+	case progress.StateCancelled:
 		con.Infof("it was cancelled: nothing of it runs any more, and the agents delete its files an hour later")
-	case gridclient.StateExpired:
+	case progress.StateExpired:
 		con.Infof("it expired: the agents delete its files")
 	}
 	if total := s.Document().Total; total.Partial {
@@ -190,11 +193,11 @@ func showSampledWarnings(ctx context.Context, con *console.Console, j *job.Job) 
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	for unit := range min(run.Manifest.Units, sampledUnits) {
-		tries, err := g.Tries(ctx, run, unit, false)
+		tries, err := g.Progress.Tries(ctx, run, unit, false)
 		if err != nil || len(tries) == 0 || tries[0].Failure.Failed() || tries[0].From.Pack.Size > maxSampleBytes {
 			continue
 		}
-		if outcome, err := g.Outcome(ctx, run, unit, tries[0]); err == nil {
+		if outcome, err := g.Files.Outcome(ctx, run, unit, tries[0]); err == nil {
 			jobview.ShowWarnings(con, warnings.Job{Reuses: run.Manifest.Reuses()}.Of(results.NoticesOf(j.NumberOf(run, unit), ledger.Accepted, outcome.Stderr)))
 		}
 		return
@@ -209,8 +212,8 @@ type statusView struct {
 	job.Document
 	Command []string `json:"command,omitempty"` // absent if it cannot be read
 
-	shown   gridclient.Status // with retries and reused results
-	summary string            // of the command
+	shown   progress.Status // with retries and reused results
+	summary string          // of the command
 }
 
 // statusViews adds each job's command to its status. Only the submitter's login can decrypt that of a confidential job.
@@ -224,7 +227,7 @@ func statusViews(ctx context.Context, all []job.Status) []statusView {
 		if run.Manifest.IsEncrypted() && s.Ended() { // The agents delete its files, and searching for them would be slow.
 			continue
 		}
-		if m, _, err := s.Of.Client().Contents(ctx, run); err == nil {
+		if m, _, err := s.Of.Client().Files.Contents(ctx, run); err == nil {
 			v.Command, v.summary = m.Args, cmp.Or(parallel.Summary(m.Args), "-")
 		}
 	}
@@ -244,12 +247,12 @@ func noteInterrupted(con *console.Console, login *logins.Login, list []*job.Job)
 
 // keptUntilExpiry reports whether the agents keep the results until the job expires. They delete those of a sealed or cancelled
 // job after an hour, whose start is not known here.
-func keptUntilExpiry(s gridclient.Status) bool {
-	return s.State != gridclient.StateSealed && s.State != gridclient.StateCancelled
+func keptUntilExpiry(s progress.Status) bool {
+	return s.State != progress.StateSealed && s.State != progress.StateCancelled
 }
 
 // keptText returns a job's cell in the column KEPT UNTIL.
-func keptText(s gridclient.Status) string {
+func keptText(s progress.Status) string {
 	if !keptUntilExpiry(s) {
 		return "-"
 	}

@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -42,7 +43,7 @@ func statusOfUnits(ctx context.Context, con *console.Console, login *logins.Logi
 	if con.Format == console.FormatTable && console.IsTerminal(con.Stdout) {
 		most = screenUnits
 	}
-	ctx = gridclient.WithoutWaking(ctx)
+	ctx = sleepers.WithoutWaking(ctx)
 	return login.WithJobs(ctx, names, func(_ *gridclient.Client, list []*job.Job) error {
 		j := list[0]
 		unfinished, err := j.Unfinished(ctx, most)

@@ -20,6 +20,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/connection"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
@@ -46,8 +48,8 @@ func NewTopCommand(con *console.Console, login *logins.Login) *cobra.Command {
 			switch {
 			case o.looks < 0:
 				return jobs.Errorf(jobs.Invalid, "-n %d: expected a number above 0", o.looks)
-			case o.interval < gridclient.PollEvery:
-				return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, gridclient.PollEvery)
+			case o.interval < progress.PollEvery:
+				return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, progress.PollEvery)
 			}
 			return login.WithGrid(cmd.Context(), func(g *gridclient.Client) error { return runTop(cmd.Context(), con, g, o) })
 		},
@@ -62,7 +64,7 @@ func runTop(ctx context.Context, con *console.Console, g *gridclient.Client, o t
 	if err != nil {
 		return err
 	}
-	f := topPoller(g, monitor)
+	f := topPoller(g.Conn, monitor)
 	if !console.IsTerminal(con.Stdout) || !takesEscapes(con.Stdout) {
 		return printTop(ctx, con, f, o)
 	}
@@ -153,20 +155,20 @@ func drawTop(ctx context.Context, con *console.Console, poll func(context.Contex
 // topLook is the pool and the jobs at a moment.
 type topLook struct {
 	members []peer.Member
-	jobs    []gridclient.Status
-	runs    []gridclient.Status // each manifest by itself, for sums in which a retry must count once
-	refusal error               // ends the command
+	jobs    []progress.Status
+	runs    []progress.Status // each manifest by itself, for sums in which a retry must count once
+	refusal error             // ends the command
 }
 
 // topPoller returns the function that polls the pool and all jobs.
-func topPoller(g *gridclient.Client, monitor *job.Monitor) func(context.Context) topLook {
+func topPoller(conn *connection.Conn, monitor *job.Monitor) func(context.Context) topLook {
 	return func(ctx context.Context) topLook {
 		look := topLook{}
 		for _, s := range monitor.Poll(ctx) {
 			look.jobs = append(look.jobs, s.Status)
 			look.runs = append(look.runs, s.Runs.Statuses[0])
 		}
-		look.members, look.refusal = g.Members(), monitor.Refusal()
+		look.members, look.refusal = conn.Members(), monitor.Refusal()
 		return look
 	}
 }
@@ -199,14 +201,14 @@ func readKeys(ctx context.Context, con *console.Console) (keys <-chan string, le
 }
 
 // byActivity sorts jobs: those first of which most is lent, then those that are open, then the newest.
-func byActivity(all []gridclient.Status) {
-	open := func(s gridclient.Status) int {
-		if s.State == gridclient.StateRunning || s.State == gridclient.StateUnknown {
+func byActivity(all []progress.Status) {
+	open := func(s progress.Status) int {
+		if s.State == progress.StateRunning || s.State == progress.StateUnknown {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(all, func(x, y gridclient.Status) int {
+	slices.SortStableFunc(all, func(x, y progress.Status) int {
 		return cmp.Or(cmp.Compare(open(y), open(x)), cmp.Compare(y.Lent, x.Lent), y.Created.Compare(x.Created))
 	})
 }
@@ -225,7 +227,7 @@ func (s *screen) summary(l topLook) string {
 	for _, j := range l.runs {
 		rate += s.runs.estimate(j, now).Rate
 		useful, spent = useful+j.CPU, spent+j.Spent
-		if j.State == gridclient.StateRunning {
+		if j.State == progress.StateRunning {
 			running, lent = running+1, lent+j.Lent
 		}
 	}
@@ -253,7 +255,7 @@ func (l topLook) used() (cores uint64) {
 	}
 	busy := map[jobs.AgentID]bool{}
 	for _, j := range l.runs {
-		if j.State != gridclient.StateRunning {
+		if j.State != progress.StateRunning {
 			continue
 		}
 		var most uint64

@@ -7,7 +7,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/pace"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/jobs"
 )
 
@@ -15,12 +15,12 @@ func TestTop(t *testing.T) {
 	now := time.Unix(1000, 0)
 	id := func(n byte) jobs.JobID { return jobs.JobID{n} }
 	agent := jobs.AgentID{1}
-	all := []gridclient.Status{
-		{Job: id(1), Name: "old", State: gridclient.StateDone, Created: now.Add(-time.Hour), CPU: 10, Spent: 10},
-		{Job: id(2), Name: "new", State: gridclient.StateDone, Created: now, CPU: 10, Spent: 10},
-		{Job: id(3), Name: "waits", State: gridclient.StateUnknown, Created: now.Add(-time.Hour)},
-		{Job: id(4), Name: "idle", State: gridclient.StateRunning, Created: now},
-		{Job: id(5), Name: "busy", State: gridclient.StateRunning, Created: now.Add(-time.Hour), Lent: 8, Open: 50, Accepted: 30, CPU: 10, Spent: 20, Lessees: string(agent[:])},
+	all := []progress.Status{
+		{Job: id(1), Name: "old", State: progress.StateDone, Created: now.Add(-time.Hour), CPU: 10, Spent: 10},
+		{Job: id(2), Name: "new", State: progress.StateDone, Created: now, CPU: 10, Spent: 10},
+		{Job: id(3), Name: "waits", State: progress.StateUnknown, Created: now.Add(-time.Hour)},
+		{Job: id(4), Name: "idle", State: progress.StateRunning, Created: now},
+		{Job: id(5), Name: "busy", State: progress.StateRunning, Created: now.Add(-time.Hour), Lent: 8, Open: 50, Accepted: 30, CPU: 10, Spent: 20, Lessees: string(agent[:])},
 	}
 	byActivity(all)
 	got := ""
@@ -47,8 +47,8 @@ func TestTopUsed(t *testing.T) {
 	members := []peer.Member{
 		{ID: ids["a"], Role: peer.Agent, Cores: 2}, {ID: ids["b"], Role: peer.Agent, Cores: 8}, {ID: ids["none"], Role: peer.Agent},
 	}
-	job := func(lent uint64, agents ...string) gridclient.Status {
-		s := gridclient.Status{State: gridclient.StateRunning, Lent: lent}
+	job := func(lent uint64, agents ...string) progress.Status {
+		s := progress.Status{State: progress.StateRunning, Lent: lent}
 		for _, name := range agents {
 			id := ids[name]
 			s.Lessees += string(id[:])
@@ -56,20 +56,20 @@ func TestTopUsed(t *testing.T) {
 		return s
 	}
 	over := job(5, "b")
-	over.State = gridclient.StateDone
+	over.State = progress.StateDone
 	for name, test := range map[string]struct {
-		jobs []gridclient.Status
+		jobs []progress.Status
 		want uint64
 	}{
 		"nothing runs":                                {nil, 0},
-		"what is over uses nothing":                   {[]gridclient.Status{over}, 0},
-		"fewer units than cores":                      {[]gridclient.Status{job(3, "b")}, 3},
-		"more units than cores":                       {[]gridclient.Status{job(100, "a")}, 2},
-		"two agents":                                  {[]gridclient.Status{job(100, "a", "b")}, 10},
-		"two jobs on different agents":                {[]gridclient.Status{job(100, "a"), job(1, "b")}, 3},
-		"two jobs share an agent":                     {[]gridclient.Status{job(100, "a"), job(100, "a")}, 2},
-		"an agent that offers nothing now holds some": {[]gridclient.Status{job(4, "none")}, 0},
-		"an agent that left":                          {[]gridclient.Status{job(4, "gone")}, 0},
+		"what is over uses nothing":                   {[]progress.Status{over}, 0},
+		"fewer units than cores":                      {[]progress.Status{job(3, "b")}, 3},
+		"more units than cores":                       {[]progress.Status{job(100, "a")}, 2},
+		"two agents":                                  {[]progress.Status{job(100, "a", "b")}, 10},
+		"two jobs on different agents":                {[]progress.Status{job(100, "a"), job(1, "b")}, 3},
+		"two jobs share an agent":                     {[]progress.Status{job(100, "a"), job(100, "a")}, 2},
+		"an agent that offers nothing now holds some": {[]progress.Status{job(4, "none")}, 0},
+		"an agent that left":                          {[]progress.Status{job(4, "gone")}, 0},
 	} {
 		if got := (topLook{members: members, runs: test.jobs}).used(); got != test.want {
 			t.Errorf("%s: %d, expected %d", name, got, test.want)
@@ -80,10 +80,10 @@ func TestTopUsed(t *testing.T) {
 // TestTopKeys: what keys choose, and what the line under the table says of it.
 func TestTopKeys(t *testing.T) {
 	now := time.Unix(1000, 0)
-	all := []gridclient.Status{
-		{ID: "aaaa", Name: "Tour", State: gridclient.StateDone, Created: now.Add(-time.Hour), Failed: 1},
-		{ID: "bbbb", Name: "queens", State: gridclient.StateDone, Created: now},
-		{ID: "cccc", Name: "map", State: gridclient.StateRunning, Created: now.Add(-2 * time.Hour), Lent: 3},
+	all := []progress.Status{
+		{ID: "aaaa", Name: "Tour", State: progress.StateDone, Created: now.Add(-time.Hour), Failed: 1},
+		{ID: "bbbb", Name: "queens", State: progress.StateDone, Created: now},
+		{ID: "cccc", Name: "map", State: progress.StateRunning, Created: now.Add(-2 * time.Hour), Lent: 3},
 	}
 	const keys = "   s: sort, /: filter, q: end"
 	for _, test := range []struct{ typed, jobs, foot string }{

@@ -8,21 +8,21 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 )
 
 // order is a way to sort jobs. Jobs that are equal in it are sorted by activity.
 type order struct {
 	name    string
-	compare func(x, y gridclient.Status) int
+	compare func(x, y progress.Status) int
 }
 
 // orders are those that the key s goes through.
 var orders = []order{
-	{"the busiest first", func(x, y gridclient.Status) int { return 0 }},
-	{"the newest first", func(x, y gridclient.Status) int { return y.Created.Compare(x.Created) }},
-	{"most failures first", func(x, y gridclient.Status) int { return cmp.Compare(y.Failed, x.Failed) }},
-	{"by name", func(x, y gridclient.Status) int { return strings.Compare(x.Name, y.Name) }},
+	{"the busiest first", func(x, y progress.Status) int { return 0 }},
+	{"the newest first", func(x, y progress.Status) int { return y.Created.Compare(x.Created) }},
+	{"most failures first", func(x, y progress.Status) int { return cmp.Compare(y.Failed, x.Failed) }},
+	{"by name", func(x, y progress.Status) int { return strings.Compare(x.Name, y.Name) }},
 }
 
 // topView is what a person has chosen to see by keys. Its zero value is all jobs, the busiest first.
@@ -102,10 +102,10 @@ func (v *topView) write(r rune) {
 }
 
 // of returns those of some jobs that are to be seen, in their order.
-func (v *topView) of(all []gridclient.Status) []gridclient.Status {
+func (v *topView) of(all []progress.Status) []progress.Status {
 	text := strings.ToLower(v.filter)
 	has := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
-	seen := slices.DeleteFunc(slices.Clone(all), func(s gridclient.Status) bool { return !has(s.Name) && !has(s.ID) && !has(s.State) })
+	seen := slices.DeleteFunc(slices.Clone(all), func(s progress.Status) bool { return !has(s.Name) && !has(s.ID) && !has(s.State) })
 	byActivity(seen)
 	slices.SortStableFunc(seen, orders[v.order].compare)
 	return seen

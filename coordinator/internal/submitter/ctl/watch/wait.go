@@ -13,6 +13,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
@@ -43,7 +45,7 @@ func runWait(ctx context.Context, con *console.Console, login *logins.Login, nam
 				display.UpdateAll(ctx, all)
 				return nil
 			})
-			if display.Close(); gridclient.IsRefusal(err) {
+			if display.Close(); progress.IsRefusal(err) {
 				return err
 			} else if err != nil {
 				return jobs.WithHint(err, "the jobs keep running: gridctl status")
@@ -84,26 +86,26 @@ func withMonitor(ctx context.Context, con *console.Console, login *logins.Login,
 		if err != nil {
 			return err
 		}
-		if len(monitor.Jobs()) >= gridclient.MaxListedJobs {
-			con.Infof("only the newest %d jobs are listed; name an older one to see it", gridclient.MaxListedJobs)
+		if len(monitor.Jobs()) >= catalog.MaxListedJobs {
+			con.Infof("only the newest %d jobs are listed; name an older one to see it", catalog.MaxListedJobs)
 		}
 		return use(g, monitor)
 	})
 }
 
 // sentence describes the outcome of a job, such as "(tour): 12 units accepted, results kept until 2027-01-31".
-func sentence(s gridclient.Status) string {
+func sentence(s progress.Status) string {
 	text := "(" + console.Clean(s.Name) + "): "
 	switch s.State {
-	case gridclient.StateCancelled:
+	case progress.StateCancelled:
 		return text + "cancelled"
-	case gridclient.StateExpired:
+	case progress.StateExpired:
 		return text + "expired on " + console.Until(s.Expires)
-	case gridclient.StateSealed:
+	case progress.StateSealed:
 		return text + "sealed, its results were fetched"
-	case gridclient.StateUnknown:
+	case progress.StateUnknown:
 		return text + "no steward answers"
-	case gridclient.StateDone:
+	case progress.StateDone:
 		text += program.Count(s.Units, "unit") + " accepted"
 	default:
 		text += jobview.DoneText(s) + " units accepted"

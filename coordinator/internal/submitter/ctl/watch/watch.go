@@ -21,6 +21,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/jobview"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
@@ -50,7 +51,7 @@ func runWatch(ctx context.Context, con *console.Console, login *logins.Login, na
 	return cmdline.Within(ctx, timeout, func(ctx context.Context) error {
 		return withMonitor(ctx, con, login, names, func(g *gridclient.Client, monitor *job.Monitor) error {
 			if len(monitor.Jobs()) == 0 {
-				noJobs(con, g)
+				noJobs(con, g.Conn)
 				return nil
 			}
 			all, err := showUntilOver(ctx, con, monitor)
@@ -65,7 +66,7 @@ func runWatch(ctx context.Context, con *console.Console, login *logins.Login, na
 // showUntilOver shows the status of jobs until they are over, and returns the last.
 func showUntilOver(ctx context.Context, con *console.Console, monitor *job.Monitor) ([]job.Status, error) {
 	show, end := watcher(con)
-	var outage gridclient.OutageNotice
+	var outage progress.OutageNotice
 	all, err := monitor.Await(ctx, func(all []job.Status) error {
 		for _, s := range all {
 			if text := outage.Next(s.Runs); text != "" {
@@ -112,8 +113,8 @@ func watcher(con *console.Console) (show func([]job.Status) error, end func() er
 	}), none
 }
 
-func countsOf(all []job.Status) []gridclient.Status {
-	counts := make([]gridclient.Status, len(all))
+func countsOf(all []job.Status) []progress.Status {
+	counts := make([]progress.Status, len(all))
 	for i, s := range all {
 		counts[i] = s.Status
 	}
@@ -139,7 +140,7 @@ func namesOfOver(w io.Writer) func([]job.Status) error {
 
 // changes returns a function that writes each status that differs from the previous one of its job.
 func changes(write func(job.Status) error) func([]job.Status) error {
-	before := map[jobs.JobID]gridclient.Status{}
+	before := map[jobs.JobID]progress.Status{}
 	return func(all []job.Status) error {
 		for _, s := range all {
 			if old, ok := before[s.Job]; ok && old.Same(s.Status) {
@@ -155,7 +156,7 @@ func changes(write func(job.Status) error) func([]job.Status) error {
 }
 
 // statusLine returns the state as a line.
-func statusLine(s gridclient.Status) string {
+func statusLine(s progress.Status) string {
 	text := fmt.Sprintf("%s %s %s: %s units accepted", s.Job.Short(), console.Clean(s.Name), s.State, jobview.DoneText(s))
 	if s.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", s.Failed)
@@ -201,7 +202,7 @@ const (
 
 // show draws in one write, over what is there, so that nothing flickers. What a terminal of another size has made of what
 // was there it erases.
-func (s *screen) show(all []gridclient.Status) error {
+func (s *screen) show(all []progress.Status) error {
 	width, height := s.size()
 	lines, below := s.lines(all, width-1), s.foot(width-1) // in the last column a terminal may go to the next line
 	if most := max(height-1-len(below), 2); len(lines) > most {
@@ -239,7 +240,7 @@ func (s *screen) foot(width int) (lines []string) {
 }
 
 // lines are what is shown, at most so wide.
-func (s *screen) lines(all []gridclient.Status, width int) []string {
+func (s *screen) lines(all []progress.Status, width int) []string {
 	table := s.table(all, width)
 	if s.above == nil {
 		return table
@@ -252,7 +253,7 @@ func (s *screen) lines(all []gridclient.Status, width int) []string {
 }
 
 // print writes the lines once, as wide as they are.
-func (s *screen) print(all []gridclient.Status) error {
+func (s *screen) print(all []progress.Status) error {
 	_, err := fmt.Fprintln(s.w, strings.Join(s.lines(all, math.MaxInt), "\n"))
 	return err
 }
@@ -275,7 +276,7 @@ const (
 
 // table returns the lines of a table of at most so many columns of text: where it does not fit, what matters
 // least is left out.
-func (s *screen) table(all []gridclient.Status, width int) []string {
+func (s *screen) table(all []progress.Status, width int) []string {
 	speed := "SPEED"
 	if s.numeric {
 		speed = "UNITS/S"
@@ -298,16 +299,16 @@ func (s *screen) table(all []gridclient.Status, width int) []string {
 type jobPaces map[jobs.JobID]*pace.Pace
 
 // estimate records how far a job is, and returns its forecast.
-func (all jobPaces) estimate(j gridclient.Status, now time.Time) pace.Estimate {
+func (all jobPaces) estimate(j progress.Status, now time.Time) pace.Estimate {
 	p := all[j.Job]
 	if p == nil {
 		p = &pace.Pace{}
 		all[j.Job] = p
 	}
-	if j.State == gridclient.StateUnknown {
+	if j.State == progress.StateUnknown {
 		return pace.Estimate{}
 	}
-	p.Add(now, pace.Progress{Done: j.Done(), Open: j.Open, Running: j.Lent, Held: j.State != gridclient.StateRunning})
+	p.Add(now, pace.Progress{Done: j.Done(), Open: j.Open, Running: j.Lent, Held: j.State != progress.StateRunning})
 	return p.Estimate(now)
 }
 

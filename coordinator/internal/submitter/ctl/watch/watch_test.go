@@ -9,16 +9,16 @@ import (
 	"unicode/utf8"
 
 	"idlegrid/coordinator/internal/pace"
-	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
 
-func watched(n int) []gridclient.Status {
-	all := make([]gridclient.Status, n)
+func watched(n int) []progress.Status {
+	all := make([]progress.Status, n)
 	for i := range all {
-		all[i] = gridclient.Status{
-			Job: jobs.JobID{byte(i + 1)}, Name: "a-job-with-a-rather-long-name", State: gridclient.StateRunning,
+		all[i] = progress.Status{
+			Job: jobs.JobID{byte(i + 1)}, Name: "a-job-with-a-rather-long-name", State: progress.StateRunning,
 			Units: 200, Open: 50, Accepted: 148, Failed: 2, Agents: 3, Expires: time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC),
 		}
 	}
@@ -58,7 +58,7 @@ func TestWatchDrawsInPlace(t *testing.T) {
 		w: &out, now: func() time.Time { return now }, paces: map[jobs.JobID]*pace.Pace{},
 		size: func() (int, int) { return width, 10 },
 	}
-	frame := func(all []gridclient.Status) string {
+	frame := func(all []progress.Status) string {
 		t.Helper()
 		out.Reset()
 		if err := s.show(all); err != nil {
@@ -108,13 +108,13 @@ func TestChangesAreSaidOnce(t *testing.T) {
 		return nil
 	})
 	all := watched(1)
-	for _, state := range []string{gridclient.StateRunning, gridclient.StateRunning, gridclient.StateDone, gridclient.StateDone} {
+	for _, state := range []string{progress.StateRunning, progress.StateRunning, progress.StateDone, progress.StateDone} {
 		all[0].State, all[0].Spent = state, all[0].Spent+1
 		if err := show([]job.Status{{Status: all[0]}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{gridclient.StateRunning, gridclient.StateDone}; !slices.Equal(said, want) {
+	if want := []string{progress.StateRunning, progress.StateDone}; !slices.Equal(said, want) {
 		t.Errorf("said %q, expected %q", said, want)
 	}
 }

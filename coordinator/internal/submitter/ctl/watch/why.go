@@ -14,6 +14,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
+	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
+	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
@@ -32,7 +35,7 @@ func NewWhyCommand(con *console.Console, login *logins.Login) *cobra.Command {
 		Example: "  gridctl why delays",
 		Args:    cmdline.Exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := gridclient.WithoutWaking(cmd.Context())
+			ctx := sleepers.WithoutWaking(cmd.Context())
 			return login.WithJobs(ctx, args, func(g *gridclient.Client, list []*job.Job) error { return explain(ctx, con, g, list[0].Status(ctx)) })
 		},
 	}
@@ -47,8 +50,8 @@ type whyView struct {
 	Reasons []why.Reason `json:"reasons"`
 	Offline why.Offline  `json:"offline,omitzero"` // only while the job waits
 
-	Undecided gridclient.Undecided `json:"undecided,omitzero"`
-	RunTimes  timing.Report        `json:"run_times,omitzero"`
+	Undecided progress.Undecided `json:"undecided,omitzero"`
+	RunTimes  timing.Report      `json:"run_times,omitzero"`
 	// CommandMissing is set if every machine that could run the job lacks its command.
 	CommandMissing bool `json:"command_missing,omitempty"`
 	// OfflineKeepers are the absent PCs that keep reports of finished units. Only operators see them.
@@ -61,14 +64,14 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 	d := console.Data{Value: v}
 	var explanation why.Explanation
 	var err error
-	running := s.State == gridclient.StateRunning || s.State == gridclient.StateUnknown
+	running := s.State == progress.StateRunning || s.State == progress.StateUnknown
 	if running {
 		explanation, err = status.Explanation(ctx)
 		status.WithoutKeepAwake = explanation.WithoutKeepAwake
 	}
 	jobview.NoteTiming(con, status, jobview.UnitValues(ctx, status.Of))
 	switch {
-	case s.State == gridclient.StateHeld:
+	case s.State == progress.StateHeld:
 		con.Notify(jobview.WaitReason(s))
 	case running:
 		v.Undecided = s.Undecided
@@ -85,9 +88,9 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 		}
 		con.Infof("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), s.Name, jobview.DoneText(s), s.Lent, program.Count(s.Agents, "agent"))
 		if v.CommandMissing = explanation.CommandMissing(); v.CommandMissing {
-			con.Infof("%s", g.DescribeMissingCommand(ctx, status.Active()))
+			con.Infof("%s", waiting.DescribeMissingCommand(ctx, g.Files, status.Active()))
 			con.Hint(draft.FileForm.SupplyCommand)
-		} else if s.State == gridclient.StateUnknown {
+		} else if s.State == progress.StateUnknown {
 			con.Infof("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
 		} else if text := why.Unleased(v.Reasons, s.Agents); text != "" && !s.Undecided.Waits {
 			con.Infof("%s", text)
@@ -101,7 +104,7 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 		con.Infof("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
 	}
 	jobview.NoteOffline(con, v.Offline)
-	v.OfflineKeepers = noteOfflineKeepers(ctx, con, g, status)
+	v.OfflineKeepers = noteOfflineKeepers(ctx, con, g.Progress, status)
 	for _, r := range v.Reasons {
 		d.Rows, d.Names = append(d.Rows, []string{fmt.Sprint(r.Agents), r.Text, r.Remedy}), append(d.Names, r.Code)
 		for _, c := range r.Causes {
@@ -112,7 +115,7 @@ func explain(ctx context.Context, con *console.Console, g *gridclient.Client, st
 }
 
 // noteUndecided explains a job whose failures do not count yet, and prints the latest error. It prints nothing for other jobs.
-func noteUndecided(con *console.Console, s gridclient.Status) {
+func noteUndecided(con *console.Console, s progress.Status) {
 	if !s.Undecided.Waits {
 		return
 	}
@@ -134,11 +137,11 @@ func noteUndecided(con *console.Console, s gridclient.Status) {
 }
 
 // noteOfflineKeepers prints and returns the IDs of the absent PCs that keep a job's reports, if the coordinator names them.
-func noteOfflineKeepers(ctx context.Context, con *console.Console, g *gridclient.Client, s job.Status) (ids []string) {
+func noteOfflineKeepers(ctx context.Context, con *console.Console, tracker *progress.Tracker, s job.Status) (ids []string) {
 	if s.Offline == 0 {
 		return nil
 	}
-	for _, id := range g.OfflineKeepers(ctx, s.Active()) {
+	for _, id := range tracker.OfflineKeepers(ctx, s.Active()) {
 		ids = append(ids, id.Short())
 	}
 	if len(ids) > 0 {
