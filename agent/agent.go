@@ -235,16 +235,15 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 	})
 }
 
-// Offer is what a machine lets its worker use: see worker.Offer.
-type Offer = worker.Offer
+// Allotment is the part of the machine that the worker may use.
+type Allotment = worker.Allotment
 
-// Offer makes the worker keep to an offer; it returns when what may not go on stands still. Where no units run it does
-// nothing.
-func (a *Agent) Offer(o Offer) error {
+// SetAllotment limits the worker. It returns when the units beyond the allotment are frozen. It does nothing on an agent that runs no units.
+func (a *Agent) SetAllotment(o Allotment) error {
 	if a.worker == nil {
 		return nil
 	}
-	return a.worker.SetOffer(o)
+	return a.worker.SetAllotment(o)
 }
 
 // Identity returns who this agent is.

@@ -77,25 +77,25 @@ func handleEnds(ctx context.Context, ends <-chan records.Change, sweep func(), n
 }
 
 // circleOf returns a change's record and the peers to send it to.
-func (a *Agent) circleOf(c records.Change) (records.Offer, []peer.Member, error) {
+func (a *Agent) circleOf(c records.Change) (records.WithChains, []peer.Member, error) {
 	job, err := a.node.Store.Job(c.Job)
 	if err != nil {
-		return records.Offer{}, nil, err
+		return records.WithChains{}, nil, err
 	}
 	offer, err := a.node.Store.Get(cmp.Or(c.Ended, c.Control))
 	if err != nil {
-		return records.Offer{}, nil, err
+		return records.WithChains{}, nil, err
 	}
 	return offer, a.steward.Circle(job), nil
 }
 
-func (a *Agent) passOn(ctx context.Context, m peer.Member, offer records.Offer) {
+func (a *Agent) passOn(ctx context.Context, m peer.Member, offer records.WithChains) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
 	conn, err := a.node.Dialer.Conn(m.Address, m.ID)
 	var refused []records.Refusal
 	if err == nil {
-		refused, err = records.Push(ctx, conn, []records.Offer{offer}, false)
+		refused, err = records.Push(ctx, conn, []records.WithChains{offer}, false)
 	}
 	if err == nil && len(refused) > 0 {
 		err = jobs.Errorf(jobs.Denied, "refused: %s", refused[0].Reason)

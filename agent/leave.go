@@ -280,7 +280,7 @@ func (h *handover) mend(ctx context.Context, conn grpc.ClientConnInterface, r re
 		return nil
 	}
 	o.Receipts = receipts
-	refused, err := records.Push(ctx, conn, []records.Offer{o}, false)
+	refused, err := records.Push(ctx, conn, []records.WithChains{o}, false)
 	if err == nil && len(refused) > 0 && !refused[0].Final {
 		err = jobs.Errorf(jobs.Unavailable, "%s", refused[0].Reason)
 	}

@@ -194,15 +194,15 @@ func (n *night) onSuspend(ctx context.Context) error {
 	}
 	n.logFailure(ctx, n.setTimer(terms.Windows, now))
 	n.ready.setAddress(a.Address())
-	offer := n.offer(terms, terms.Windows)
+	availability := n.availability(terms, terms.Windows)
 	var notice sync.WaitGroup
-	notice.Go(func() { n.logFailure(ctx, n.leaveNotice(ctx, offer, budget*4/5)) })
+	notice.Go(func() { n.logFailure(ctx, n.leaveNotice(ctx, availability, budget*4/5)) })
 	err = errors.Join(a.worker.SaveCheckpoints(ctx, budget/2), a.harvest.Suspend(ctx), a.worker.Settle(ctx, budget*3/10))
 	notice.Wait()
 	if err != nil {
 		return err
 	}
-	n.logFailure(ctx, n.leaveNotice(ctx, offer, budget/8)) // This one has the last results and the frozen units.
+	n.logFailure(ctx, n.leaveNotice(ctx, availability, budget/8)) // This one has the last results and the frozen units.
 	n.ready.isLast = a.isLastAwake()
 	return n.leavePool(ctx)
 }
@@ -232,7 +232,7 @@ func (n *night) resume(ctx context.Context, terms harvest.WakeTerms) error {
 	} else {
 		n.stay.Slept()
 	}
-	if n.stay.Resumed(byTimer, n.ready.offer != nil || a.node.Notices.Own().Offer != nil, now); byTimer {
+	if n.stay.Resumed(byTimer, n.ready.availability != nil || a.node.Notices.Own().Availability != nil, now); byTimer {
 		n.ready.lastTimer = n.ready.timer
 	}
 	// A PC that reaches no peer would otherwise repeat the units that were finished while it slept.

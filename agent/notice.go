@@ -45,13 +45,13 @@ func (a *Agent) behind() bool { return a.node.Behind() || a.node.Notices.Outdate
 
 // readiness is what a PC keeps prepared, so that it can be woken even if it gets no warning before it sleeps.
 type readiness struct {
-	refreshedAt time.Time
-	enabled     bool   // as of the last refresh
-	address     string // to which adapter belongs
-	adapter     Adapter
-	turn        wake.Turn
-	offer       *wake.Offer // as of the last refresh
-	isLast      bool        // no other agent is awake, so this one knows all that was done
+	refreshedAt  time.Time
+	enabled      bool   // as of the last refresh
+	address      string // to which adapter belongs
+	adapter      Adapter
+	turn         wake.Turn
+	availability *wake.Availability // as of the last refresh
+	isLast       bool               // no other agent is awake, so this one knows all that was done
 
 	timer       time.Time // when it is due; zero: none is set
 	cancelTimer func() error
@@ -89,7 +89,7 @@ func (n *night) stayReady(ctx context.Context, terms harvest.WakeTerms, now time
 
 // permissionChanged reports whether peers must get a new notice at once. Other changes wait for the next refresh.
 func (n *night) permissionChanged(terms harvest.WakeTerms) bool {
-	old, current, now := n.ready.offer, n.standingOffer(terms), time.Now()
+	old, current, now := n.ready.availability, n.standingAvailability(terms), time.Now()
 	if old == nil || current == nil {
 		return old != current || terms.Enabled != n.ready.enabled
 	}
@@ -138,38 +138,38 @@ func (n *night) setTimer(windows wake.Windows, now time.Time) (err error) {
 	return err
 }
 
-// offer says how peers can wake this PC in some windows. It is nil if they cannot.
-func (n *night) offer(terms harvest.WakeTerms, windows wake.Windows) *wake.Offer {
+// availability says how peers can wake this PC in some windows. It is nil if they cannot.
+func (n *night) availability(terms harvest.WakeTerms, windows wake.Windows) *wake.Availability {
 	if len(windows) == 0 || n.ready.adapter.MAC == nil || n.ready.turn.TimerOnly {
 		return nil
 	}
-	offer := &wake.Offer{MAC: n.ready.adapter.MAC, Windows: windows, Cores: terms.Cores, Memory: terms.Memory}
+	availability := &wake.Availability{MAC: n.ready.adapter.MAC, Windows: windows, Cores: terms.Cores, Memory: terms.Memory}
 	if runner, ok := n.agent.o.Runner.(interface{ Speed() uint32 }); ok {
-		offer.Speed = runner.Speed()
+		availability.Speed = runner.Speed()
 	}
-	_, offer.NativePlatform = n.agent.sandboxState()
-	return offer
+	_, availability.NativePlatform = n.agent.sandboxState()
+	return availability
 }
 
-// standingOffer is the offer of a PC that is awake. It does not show whether the owner is present, so peers must assume that the
+// standingAvailability is the availability of a PC that is awake. It does not show whether the owner is present, so peers must assume that the
 // owner has put the PC to sleep, unless the grid is about to do that.
-func (n *night) standingOffer(terms harvest.WakeTerms) *wake.Offer {
-	offer := n.offer(terms, terms.Standing)
-	if offer != nil && !n.stay.Ending() {
-		offer.Delay = terms.Idle
+func (n *night) standingAvailability(terms harvest.WakeTerms) *wake.Availability {
+	availability := n.availability(terms, terms.Standing)
+	if availability != nil && !n.stay.Ending() {
+		availability.Delay = terms.Idle
 	}
-	return offer
+	return availability
 }
 
 // refreshNotice publishes the notice of a PC that is awake. It does not wait for peers.
 func (n *night) refreshNotice(ctx context.Context, terms harvest.WakeTerms, withJobs bool) (err error) {
 	a, r := n.agent, &n.ready
 	adapterErr := n.readAdapter(ctx, terms)
-	content := wake.Content{Subnet: r.adapter.Subnet, Offer: n.standingOffer(terms), Awake: true}
+	content := wake.Content{Subnet: r.adapter.Subnet, Availability: n.standingAvailability(terms), Awake: true}
 	urgent := r.refreshedAt.IsZero() || n.permissionChanged(terms)
-	r.refreshedAt, r.enabled, r.offer, r.isLast = time.Now(), terms.Enabled, content.Offer, terms.Enabled && a.isLastAwake()
+	r.refreshedAt, r.enabled, r.availability, r.isLast = time.Now(), terms.Enabled, content.Availability, terms.Enabled && a.isLastAwake()
 	var work map[jobs.JobID]wake.JobState
-	if content.Offer != nil {
+	if content.Availability != nil {
 		work, err = a.workStates(ctx, n.stay.BusyUntil(), false) // After an error, the notice is useful even so.
 	}
 	switch {
@@ -196,17 +196,17 @@ func (a *Agent) isLastAwake() bool {
 }
 
 // leaveNotice publishes the notice of a PC that is about to leave the pool, and hands its reports over to the next stewards.
-func (n *night) leaveNotice(ctx context.Context, offer *wake.Offer, timeout time.Duration) (err error) {
+func (n *night) leaveNotice(ctx context.Context, availability *wake.Availability, timeout time.Duration) (err error) {
 	a := n.agent
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, noticeTimeout))
 	defer cancel()
 	var work map[jobs.JobID]wake.JobState
-	if offer != nil {
+	if availability != nil {
 		work, err = a.workStates(ctx, n.stay.BusyUntil(), true) // After an error, the notice is useful even so.
 	}
 	states, shards := a.jobStates(work)
 	var handOver sync.WaitGroup
 	defer handOver.Wait()
 	handOver.Go(func() { a.node.HandOverReports(ctx, shards) })
-	return errors.Join(err, a.node.PublishNotice(ctx, wake.Content{Subnet: n.ready.adapter.Subnet, Offer: offer, Jobs: states}))
+	return errors.Join(err, a.node.PublishNotice(ctx, wake.Content{Subnet: n.ready.adapter.Subnet, Availability: availability, Jobs: states}))
 }

@@ -32,11 +32,11 @@ func storeWithArchivedJob(t *testing.T) (*records.Store, jobs.JobID) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job := records.Offer{Chains: [][][]byte{submitter.Chain, coordinator.Chain}}
+	job := records.WithChains{Chains: [][][]byte{submitter.Chain, coordinator.Chain}}
 	job.Envelope = record.Sign(record.TypeManifest, payload, submitter.Key)
 	job.Envelope.Countersign(coordinator.Key)
 	id := jobs.JobID(job.Envelope.ID())
-	cancel := records.Offer{Chains: [][][]byte{submitter.Chain}}
+	cancel := records.WithChains{Chains: [][][]byte{submitter.Chain}}
 	cancel.Envelope = record.Sign(record.TypeCancel, (&record.Cancel{Job: id}).Encode(), submitter.Key)
 	tally, err := records.SignTally(&gridv1.Tally{Job: id[:], Archived: now.Unix(), Shards: []*gridv1.ShardTally{{}}}, coordinator)
 	if err != nil {
@@ -49,7 +49,7 @@ func storeWithArchivedJob(t *testing.T) (*records.Store, jobs.JobID) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, refused, err := store.Add(t.Context(), []records.Offer{job, cancel, tally}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := store.Add(t.Context(), []records.WithChains{job, cancel, tally}, false); err != nil || len(refused) > 0 {
 		t.Fatal(refused, err, store.Close())
 	}
 	return store, id

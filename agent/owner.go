@@ -93,7 +93,7 @@ func (a *Agent) heedOwner(cores int) error {
 	if a.harvest, err = harvest.New(o); err != nil {
 		return err
 	}
-	return a.worker.SetOffer(worker.Offer{})
+	return a.worker.SetAllotment(worker.Allotment{})
 }
 
 // Harvest returns what decides how much may run; nil: nothing does, see Options.OwnerAway.
@@ -106,7 +106,7 @@ func (a *Agent) apply(d harvest.Decision) error {
 	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
 	a.updateBlobQuota()
 	defer a.drainIfMetered(d.Metered) // Freezing comes first.
-	o := worker.Offer{
+	o := worker.Allotment{
 		Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes, Prefers: a.prefers,
 		KeepFrozen: d.KeepFrozen, KeptMemory: uint64(d.KeptMemory),
 	}
@@ -116,7 +116,7 @@ func (a *Agent) apply(d harvest.Decision) error {
 	if runner, ok := a.o.Runner.(interface{ SetFullSpeed(bool) }); ok {
 		defer runner.SetFullSpeed(d.FullSpeed) // Freezing comes first.
 	}
-	return a.worker.SetOffer(o)
+	return a.worker.SetAllotment(o)
 }
 
 // drainIfMetered keeps replicas and shards away from a metered network. Peers of all releases leave out a draining agent.

@@ -26,11 +26,11 @@ func (a *Agent) wakeStopper() {
 // publishStops journals a report of stopped units, and sends it to the shard's stewards. One that misses it gets it in the next sync.
 func (a *Agent) publishStops(ctx context.Context, report *record.Report) error {
 	self := a.Identity()
-	offer := records.Offer{
+	offer := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeReport, report.Encode(), self.Key)},
 		Chains: [][][]byte{self.Chain},
 	}
-	_, refused, err := a.node.Store.Add(ctx, []records.Offer{offer}, false)
+	_, refused, err := a.node.Store.Add(ctx, []records.WithChains{offer}, false)
 	if err != nil {
 		return err
 	}

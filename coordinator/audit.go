@@ -11,11 +11,11 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/audit"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/jobs"
 )
 
-// openAudit opens the audit log, and adds what the coordinator has stored but not logged. It needs the node, the rollback detector and
+// openAudit opens the audit log, and adds what the coordinator has stored but not logged. It needs the node, the restore detector and
 // the inventory.
 func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial func(string, jobs.AgentID) (grpc.ClientConnInterface, error)) {
 	log := c.log.With("component", "audit")
@@ -28,7 +28,7 @@ func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial f
 			return count.Open > 0, count.Known
 		},
 	}, log)
-	c.rollback.AddPart("audit", rollback.Part{Restored: func() error {
+	c.restores.AddPart("audit", restores.Part{Restored: func() error {
 		c.audit.Record(audit.Event{Kind: audit.Restored})
 		return nil
 	}})

@@ -93,7 +93,7 @@ func TestBackupWhileTheRecordsGrow(t *testing.T) {
 		return nil
 	})
 	must(errors.Join(err, restored.Close()))
-	if at := restored.rollback.RestoredAt(); keys < before || at.IsZero() {
+	if at := restored.restores.RestoredAt(); keys < before || at.IsZero() {
 		t.Errorf("%d of %d earlier keys were restored, and the time of the restore is %s", keys, before, at)
 	}
 }

@@ -184,7 +184,7 @@ type health struct {
 	machines    []*gridv1.EnrolledMachine
 	waiting     []admission.WaitingKey // machines that need approval
 	register    error                  // why those are not known
-	restored    time.Time              // when a rollback was last detected
+	restored    time.Time              // when a restore was last detected
 	rootKey     bool                   // is in the state folder
 	upgradeHalt string                 // why the rollout has halted
 	sleep       string                 // see sleepProblem
@@ -194,7 +194,7 @@ type health struct {
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
-		machines: c.inventory.Machines(), restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
+		machines: c.inventory.Machines(), restored: c.restores.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
 	h.jobTables, h.records = c.admit.JobTables()
 	h.waiting, h.register = c.waitingMachines()

@@ -6,6 +6,9 @@
 //
 // The coordinator grants no leases and holds no replicas of results. While it is off, delivered jobs keep running for as long as
 // the agents' certificates are valid. New jobs and new machines must wait for it.
+//
+// The service itself is small. About two thirds of the code in this folder are its clients, which run on the users' machines: gridctl
+// (cmd/gridctl and internal/submitter), and the Go and Python clients (client).
 package coordinator
 
 import (
@@ -39,7 +42,7 @@ import (
 	"idlegrid/coordinator/internal/mailer"
 	"idlegrid/coordinator/internal/night"
 	"idlegrid/coordinator/internal/relay"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/coordinator/internal/rollout"
 	"idlegrid/coordinator/internal/seeding"
 	"idlegrid/coordinator/internal/throughput"
@@ -151,7 +154,7 @@ type Coordinator struct {
 	issuer           time.Time      // when the issuing certificate ends
 	handed           bool           // the network belongs to the node
 
-	rollback  *rollback.Detector
+	restores  *restores.Detector
 	inventory *inventory.Service
 	upgrades  *rollout.Service
 
@@ -202,14 +205,14 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Members: c.node.Members, Log: c.o.Log,
 	})
 	policy.seeder = c.seeder
-	c.rollback, err = rollback.New(rollback.Options{
+	c.restores, err = restores.New(restores.Options{
 		Store: c.node.Store, Key: c.node.Identity().Key, LostAt: c.node.Grid().TokensSince,
 		Members: c.node.Members, Exchange: c.node.ExchangeStamp, Log: c.log,
 	})
 	if err != nil {
 		return err
 	}
-	if c.inventory, err = inventory.New(c.node, c.rollback, c.retire, c.onCheckIn, c.log); err != nil {
+	if c.inventory, err = inventory.New(c.node, c.restores, c.retire, c.onCheckIn, c.log); err != nil {
 		return err
 	}
 	c.openAudit(config.MaxAuditMiB<<20, authority.Issuer(), dial)
@@ -217,12 +220,12 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterInventoryServer(audited, c.inventory)
 	gridv1.RegisterVerificationServer(audited, c.inventory)
 	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})
-	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Rollback: c.rollback, Log: c.log.With("component", "groups")})
+	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Restores: c.restores, Log: c.log.With("component", "groups")})
 	c.inventory.SetGroups(machineGroups)
 	gridv1.RegisterGroupsServer(audited, machineGroups)
 	gridv1.RegisterLifecycleServer(audited, &lifecycle{coordinator: c, groups: machineGroups})
 	c.upgrades, err = rollout.New(rollout.Options{
-		Self: c.node.ID(), Store: c.node.Store, Blobs: c.node.Blobs, Members: c.node.Members, Inventory: c.inventory, Rollback: c.rollback,
+		Self: c.node.ID(), Store: c.node.Store, Blobs: c.node.Blobs, Members: c.node.Members, Inventory: c.inventory, Restores: c.restores,
 		CheckRevoked: func(id jobs.KeyID) error { return c.node.Revocations().Check(id) },
 		Version:      program.VersionOf("gridcoordinator").Version, Log: c.log.With("component", "upgrade"),
 	})
@@ -235,13 +238,13 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
 		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled,
-		Rollback: c.rollback, EarlierKeys: c.seenKeys, Retire: c.retire, Count: c.countUnits,
+		Restores: c.restores, EarlierKeys: c.seenKeys, Retire: c.retire, Count: c.countUnits,
 		AdmitToGroup: machineGroups.Admit, Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
 	if err != nil {
 		return err
 	}
-	if err := c.rollback.ApplyMarker(c.dir); err != nil {
+	if err := c.restores.ApplyMarker(c.dir); err != nil {
 		return err
 	}
 	policy.service = c.admit

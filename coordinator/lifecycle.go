@@ -39,14 +39,14 @@ func (s *lifecycle) Replace(ctx context.Context, req *gridv1.ReplaceRequest) (*g
 	}
 	old, oldErr := jobs.KeyIDFromBytes(req.GetOld())
 	successor, successorErr := jobs.KeyIDFromBytes(req.GetSuccessor())
-	c.rollback.Check(ctx, time.Now()) // The agents may know of a rollback, and of a revocation that it lost.
+	c.restores.Check(ctx, time.Now()) // The agents may know of a restore, and of a revocation that it lost.
 	if err := cmp.Or(oldErr, successorErr, c.node.Revocations().Check(who.ID)); err != nil {
 		return nil, err
 	}
 	if err := checkSuccession(c.inventory.Machines(), old, successor); err != nil {
 		return nil, err
 	}
-	defer c.rollback.Record(ctx)
+	defer c.restores.Record(ctx)
 	reply := &gridv1.ReplaceReply{}
 	if reply.Groups, err = s.groups.Replace(old, successor); err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (s *lifecycle) RevokeAbsent(ctx context.Context, req *gridv1.RevokeAbsentRe
 	if c.node.Status().GetClock().GetOff() {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "this machine's clock differs from the agents', so absences cannot be measured"), "correct the clock")
 	}
-	c.rollback.Check(ctx, time.Now()) // After a rollback, the register lacks recent renewals.
+	c.restores.Check(ctx, time.Now()) // After a restore, the register lacks recent renewals.
 	groupsOf, err := s.groups.ByMachine()
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (s *lifecycle) RevokeAbsent(ctx context.Context, req *gridv1.RevokeAbsentRe
 	if req.GetDryRun() || len(keys) == 0 {
 		return reply, nil
 	}
-	defer c.rollback.Record(ctx)
+	defer c.restores.Record(ctx)
 	reply.Revocation, err = c.revokeKeys(ctx, keys, &gridv1.RevokeRequest{Reason: cmp.Or(req.GetReason(), "absent for too long"), Left: true})
 	return reply, err
 }

@@ -38,7 +38,7 @@ func (c *Coordinator) retire(ctx context.Context, who identity.Caller) error {
 	}
 	c.log.Info("left the grid", "id", who.ID, "role", who.Role, "owner", who.Owner)
 	c.auditCaller(ctx, audit.Leave, "")
-	defer c.rollback.Record(ctx)
+	defer c.restores.Record(ctx)
 	if refusal != nil {
 		return errors.Join(refusal, markErr)
 	}

@@ -23,7 +23,7 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	if err := c.node.AllowSelf(ctx, gridv1.Control_Revoke_FullMethodName); err != nil {
 		return nil, err
 	}
-	defer c.rollback.Record(ctx) // Also after an error: the change may have been made in part.
+	defer c.restores.Record(ctx) // Also after an error: the change may have been made in part.
 	if req.GetToken() != "" {
 		return c.revokeToken(ctx, req)
 	}

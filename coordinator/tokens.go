@@ -40,7 +40,7 @@ func (s *tokens) Revoke(ctx context.Context, req *gridv1.TokenRequest) (*gridv1.
 	}
 	state, err := s.coordinator.admit.RevokeToken(req.GetToken())
 	if err == nil {
-		s.coordinator.rollback.Record(ctx)
+		s.coordinator.restores.Record(ctx)
 		s.coordinator.log.Warn("revoked a token", "token", state.GetId(), "used", len(state.GetKeys()))
 	}
 	return state, err

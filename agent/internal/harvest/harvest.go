@@ -93,21 +93,21 @@ type Harvest struct {
 	policyPoll  time.Duration // policyEvery, except in a simulation
 
 	// Of the goroutine of Run.
-	state   State
-	applied *Decision      // nil: the last one could not be
-	heeded  *policy.Values // that was applied with it
-	offer   Offer
-	offered int            // told last
-	looked  time.Time      // at the policy's files
-	zone    *time.Location // the PC's, then
-	sampled time.Time
-	disturb disturbances
-	failing bool  // Apply failed last
-	input   Input // of the last decision
-	night   night
-	windows windowCache
-	clock   sleepClock
-	urgent  urgentTerms // as last reported
+	state      State
+	applied    *Decision      // nil: the last one could not be
+	heeded     *policy.Values // that was applied with it
+	advertised AdvertisedCores
+	offered    int            // told last
+	looked     time.Time      // at the policy's files
+	zone       *time.Location // the PC's, then
+	sampled    time.Time
+	disturb    disturbances
+	failing    bool  // Apply failed last
+	input      Input // of the last decision
+	night      night
+	windows    windowCache
+	clock      sleepClock
+	urgent     urgentTerms // as last reported
 
 	mu      sync.Mutex // guards everything below
 	working bool
@@ -312,15 +312,15 @@ func (h *Harvest) tell(d Decision, now time.Time) {
 	}
 	h.last = d
 	h.mu.Unlock()
-	h.offer = h.offer.Next(d.Cores, now.Sub(h.phase), h.o.OfferEvery)
+	h.advertised = h.advertised.Next(d.Cores, now.Sub(h.phase), h.o.OfferEvery)
 	if h.night.held && h.night.woken && d.Cores > 0 && h.offered == 0 { // The PC's resume has shown peers anyway that its owner is away.
-		h.offer.Cores = d.Cores
+		h.advertised.Cores = d.Cores
 	}
 	if h.night.suspended {
-		h.offer.Cores = 0
+		h.advertised.Cores = 0
 	}
-	if h.offer.Cores != h.offered && h.o.Offered != nil {
-		h.offered = h.offer.Cores
+	if h.advertised.Cores != h.offered && h.o.Offered != nil {
+		h.offered = h.advertised.Cores
 		h.o.Offered(h.offered)
 	}
 }

@@ -663,7 +663,7 @@ func TestFiguresForgetOldDays(t *testing.T) {
 // TestOfferTellsNothing: the offer changes at most every ten minutes, at times that the owner has nothing to do with.
 func TestOfferTellsNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		passed, o := time.Duration(rapid.Int64Range(0, int64(OfferEvery)-1).Draw(t, "phase")), Offer{}
+		passed, o := time.Duration(rapid.Int64Range(0, int64(OfferEvery)-1).Draw(t, "phase")), AdvertisedCores{}
 		changed := time.Duration(-1)
 		for range rapid.IntRange(1, 60).Draw(t, "looks") {
 			next := o.Next(rapid.IntRange(0, 8).Draw(t, "cores"), passed, OfferEvery)
@@ -678,7 +678,7 @@ func TestOfferTellsNothing(t *testing.T) {
 			passed += time.Duration(rapid.IntRange(0, 300).Draw(t, "passes")) * time.Second
 		}
 	})
-	if got := (Offer{}).Next(4, time.Hour, 0); got.Cores != 4 {
+	if got := (AdvertisedCores{}).Next(4, time.Hour, 0); got.Cores != 4 {
 		t.Error("an agent without an owner does not offer its cores at once")
 	}
 }

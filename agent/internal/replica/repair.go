@@ -32,7 +32,7 @@ const (
 
 // Reports gives access to the stored reports and their receipts. *records.Store implements it.
 type Reports interface {
-	Get(id jobs.Digest) (records.Offer, error)
+	Get(id jobs.Digest) (records.WithChains, error)
 	Holders(id jobs.Digest) (r *record.Report, holders []jobs.AgentID, enough bool, err error)
 	AddReceipts(id jobs.Digest, receipts []record.Envelope) ([]record.Envelope, error)
 }

@@ -37,7 +37,7 @@ func TestStoppedUnitsAreReportedOnce(t *testing.T) {
 				publish := func(ctx context.Context, r *record.Report) error {
 					a.DiskFull.Store(c.diskFull && time.Since(started) == 0)
 					signed := records.Record{Envelope: record.Sign(record.TypeReport, r.Encode(), a.Self.Key)}
-					kept, _, err := a.Store.Add(ctx, []records.Offer{{Record: signed, Chains: [][][]byte{a.Chain()}}}, false)
+					kept, _, err := a.Store.Add(ctx, []records.WithChains{{Record: signed, Chains: [][][]byte{a.Chain()}}}, false)
 					after, reports = time.Since(started).Round(time.Second), reports+len(kept)
 					return err
 				}

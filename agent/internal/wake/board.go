@@ -167,7 +167,7 @@ func (b *Board) AnyWakeKey() bool {
 // AnnouncedSleep reports whether a PC's notice says that it is asleep, or about to be.
 func (b *Board) AnnouncedSleep(id jobs.AgentID) bool {
 	n := b.of(id)
-	return n != nil && n.Offer != nil && !n.Awake
+	return n != nil && n.Availability != nil && !n.Awake
 }
 
 // Own returns the content of this peer's last notice.

@@ -129,8 +129,8 @@ func TestSyncKeepsTheNewestNotices(t *testing.T) {
 		must(pc.Publish(Content{}))
 		p.sync(pc, b)
 		p.sync(a, b)
-		if len(a.all()) != 3*maxTrade+1 || !reflect.DeepEqual(digestOf(a.all()), digestOf(b.all())) || a.of(pc.self).Offer != nil {
-			t.Errorf("%d and %d notices; the PC that woke has the offer %v", len(a.all()), len(b.all()), a.of(pc.self).Offer)
+		if len(a.all()) != 3*maxTrade+1 || !reflect.DeepEqual(digestOf(a.all()), digestOf(b.all())) || a.of(pc.self).Availability != nil {
+			t.Errorf("%d and %d notices; the PC that woke has the offer %v", len(a.all()), len(b.all()), a.of(pc.self).Availability)
 		}
 	})
 }
@@ -193,7 +193,7 @@ func TestPCSupersedesItsForgottenNotice(t *testing.T) {
 		restored := must(OpenBoard(pc.o))
 		p.sync(restored, peerBoard)
 		p.sync(restored, peerBoard)
-		if offer := peerBoard.of(pc.self).Offer; offer != nil {
+		if offer := peerBoard.of(pc.self).Availability; offer != nil {
 			t.Errorf("a PC that is awake may still be woken: %v", offer)
 		}
 	})
@@ -338,7 +338,7 @@ func FuzzDecodeNotice(f *testing.F) {
 		for _, purpose := range []Purpose{RunUnits, TakeJob, ReadRecords, ReadFiles} {
 			s := newScene()
 			s.Purpose, s.Work, s.Notices = purpose, Work{Waiting: 1}, []*Notice{n}
-			if len(s.chosen()) > 0 && (n.voucher.Class != peer.Office || len(MagicPacket(n.Offer.MAC)) != 102) {
+			if len(s.chosen()) > 0 && (n.voucher.Class != peer.Office || len(MagicPacket(n.Availability.MAC)) != 102) {
 				t.Errorf("chose %+v", n)
 			}
 		}

@@ -92,7 +92,7 @@ func Choose(need Need, s Situation) []Call {
 // and does not know which other PCs were woken with it. Each new steward would otherwise wake as many again.
 func (need Need) startsSoonHere(s Situation) bool {
 	return s.Awaited && need.Work.Running == 0 && slices.ContainsFunc(s.Notices, func(n *Notice) bool {
-		return n.Agent == s.Self && n.Offer != nil && need.slotsOn(n, s.Now) > 0
+		return n.Agent == s.Self && n.Availability != nil && need.slotsOn(n, s.Now) > 0
 	})
 }
 
@@ -127,7 +127,7 @@ func (need Need) capable(s Situation) (pcs []jobs.AgentID) {
 // frozen units: on the PCs that are picked or coming, and on those that may be woken soon.
 func (need Need) frozenUnits(s Situation, coming []*Notice) (calls []Call, resumed, postponed uint64) {
 	frozenOn := func(pc *Notice) uint64 {
-		if pc.Offer == nil || slices.Contains(need.Work.Lessees, pc.Agent) {
+		if pc.Availability == nil || slices.Contains(need.Work.Lessees, pc.Agent) {
 			return 0
 		}
 		return uint64(min(pc.byJob[KeyOf(need.Job)].Frozen, need.slotsOn(pc, s.Now)))
@@ -220,13 +220,13 @@ func (need Need) workers(candidates []Call, coming []*Notice, now time.Time) (ca
 		}
 		return 0
 	}
-	speed := func(c Call) uint32 { return cmp.Or(c.PC.Offer.Speed, typicalSpeed) }
+	speed := func(c Call) uint32 { return cmp.Or(c.PC.Availability.Speed, typicalSpeed) }
 	slices.SortStableFunc(candidates, func(a, b Call) int {
 		return cmp.Or(cmp.Compare(hasFiles(b), hasFiles(a)), cmp.Compare(speed(b), speed(a)))
 	})
 	cores, pcs := 0, 0
 	for _, n := range coming {
-		if n.Offer != nil && !slices.Contains(need.Work.Lessees, n.Agent) {
+		if n.Availability != nil && !slices.Contains(need.Work.Lessees, n.Agent) {
 			cores, pcs = cores+need.slotsOn(n, now)*unitCores, pcs+min(1, need.slotsOn(n, now))
 		}
 	}
@@ -256,11 +256,11 @@ func (w Work) coresFor(unitCores int) (usable, worthwhile, leastPCs int) {
 
 // slotsOn returns how many units of the job a PC can run at once.
 func (need Need) slotsOn(pc *Notice, now time.Time) int {
-	m, offer := need.Manifest, pc.Offer
-	if pc.byJob[KeyOf(need.Job)].declinesAt(now) || !m.MayRunOn(pc.Agent) || m.IsNative() && !slices.Contains(m.Platforms, offer.NativePlatform) {
+	m, availability := need.Manifest, pc.Availability
+	if pc.byJob[KeyOf(need.Job)].declinesAt(now) || !m.MayRunOn(pc.Agent) || m.IsNative() && !slices.Contains(m.Platforms, availability.NativePlatform) {
 		return 0
 	}
-	return int(min(uint64(offer.Cores/m.UnitCores()), offer.Memory/max(1, m.Memory, need.Work.Memory)))
+	return int(min(uint64(availability.Cores/m.UnitCores()), availability.Memory/max(1, m.Memory, need.Work.Memory)))
 }
 
 // keepers picks the PCs that have the job's data. For each shard's reports, those are the PCs with the most progress, and then

@@ -28,8 +28,8 @@ func sleeper(n int) *Notice {
 		Agent: id(n), Address: netip.MustParseAddrPort(fmt.Sprintf("10.0.1.%d:7745", 10+n)), voucher: identity.Voucher{Class: peer.Office},
 		byJob: map[JobKey]JobState{},
 		Content: Content{
-			Subnet: netip.MustParsePrefix("10.0.1.0/24"),
-			Offer:  &Offer{MAC: []byte{2, 0, 0, 0, 0, byte(n)}, Windows: always, Cores: 2, Memory: 4 << 30},
+			Subnet:       netip.MustParsePrefix("10.0.1.0/24"),
+			Availability: &Availability{MAC: []byte{2, 0, 0, 0, 0, byte(n)}, Windows: always, Cores: 2, Memory: 4 << 30},
 		},
 	}
 }
@@ -111,16 +111,16 @@ func TestChooseWhom(t *testing.T) {
 		"others work already":          {func(s *scene) { awaited(s); s.Work.Running, s.Work.UnitTime = 2, time.Hour }, []int{0}},
 
 		"the first":      {func(*scene) {}, []int{0}},
-		"the fastest":    {func(s *scene) { s.Notices[5].Offer.Speed, s.Notices[0].Offer.Speed = 1500, 900 }, []int{5}},
-		"no offer":       {func(s *scene) { s.Notices[0].Offer = nil }, []int{1}},
+		"the fastest":    {func(s *scene) { s.Notices[5].Availability.Speed, s.Notices[0].Availability.Speed = 1500, 900 }, []int{5}},
+		"no offer":       {func(s *scene) { s.Notices[0].Availability = nil }, []int{1}},
 		"a laptop":       {func(s *scene) { s.Notices[0].voucher.Class = peer.Laptop }, []int{1}},
 		"awake":          {func(s *scene) { s.Members = append(s.Members, member(0, "10.0.1.10")) }, []int{1}},
 		"backing off":    {func(s *scene) { s.Skipped[id(0)] = true }, []int{1}},
-		"before hours":   {func(s *scene) { s.Notices[0].Offer.Windows = Windows{{From: evening.Add(time.Minute)}} }, []int{1}},
-		"hours just end": {func(s *scene) { s.Notices[0].Offer.Windows = Windows{{Until: evening.Add(time.Minute)}} }, []int{1}},
-		"little memory":  {func(s *scene) { s.Notices[0].Offer.Memory = 1 << 29 }, []int{1}},
-		"grown units":    {func(s *scene) { s.Work.Memory, s.Notices[2].Offer.Memory = 1<<40, 1<<40 }, []int{2}},
-		"few cores":      {func(s *scene) { s.Manifest.Cores, s.Notices[3].Offer.Cores = 4, 4 }, []int{3}},
+		"before hours":   {func(s *scene) { s.Notices[0].Availability.Windows = Windows{{From: evening.Add(time.Minute)}} }, []int{1}},
+		"hours just end": {func(s *scene) { s.Notices[0].Availability.Windows = Windows{{Until: evening.Add(time.Minute)}} }, []int{1}},
+		"little memory":  {func(s *scene) { s.Notices[0].Availability.Memory = 1 << 29 }, []int{1}},
+		"grown units":    {func(s *scene) { s.Work.Memory, s.Notices[2].Availability.Memory = 1<<40, 1<<40 }, []int{2}},
+		"few cores":      {func(s *scene) { s.Manifest.Cores, s.Notices[3].Availability.Cores = 4, 4 }, []int{3}},
 		"declines":       {func(s *scene) { s.setJob(0, JobState{Declines: true}) }, []int{1}},
 		"avoided":        {func(s *scene) { s.Manifest.Avoid = []uint32{0} }, []int{1}},
 		"in the group": {func(s *scene) {
@@ -128,8 +128,8 @@ func TestChooseWhom(t *testing.T) {
 		}, []int{7}},
 		"has the files":   {func(s *scene) { s.setJob(6, JobState{Stores: true}) }, []int{6}},
 		"no native":       {native, nil},
-		"wrong platform":  {func(s *scene) { native(s); s.Notices[0].Offer.NativePlatform = "linux-64" }, nil},
-		"right platform":  {func(s *scene) { native(s); s.Notices[4].Offer.NativePlatform = "win-64" }, []int{4}},
+		"wrong platform":  {func(s *scene) { native(s); s.Notices[0].Availability.NativePlatform = "linux-64" }, nil},
+		"right platform":  {func(s *scene) { native(s); s.Notices[4].Availability.NativePlatform = "win-64" }, []int{4}},
 		"a new job":       {func(s *scene) { s.Purpose, s.Work = TakeJob, Work{} }, []int{0, 1, 2}},
 		"no route":        {func(s *scene) { s.Members[0] = member(100, "10.0.2.2") }, nil},
 		"a too old relay": {func(s *scene) { s.Members[0].Revision = peer.OldestRevision - 1 }, nil},
@@ -227,8 +227,8 @@ func TestChooseFrozenUnitsAndRefusals(t *testing.T) {
 	} {
 		s := newScene()
 		s.setJob(5, c.state)
-		s.Work.Waiting, s.Notices[5].Offer.Windows = c.waiting, always.From(evening.Add(c.opensIn))
-		s.Notices[7].Offer.Speed, s.Notices[5].Offer.Speed = 2000, 1500
+		s.Work.Waiting, s.Notices[5].Availability.Windows = c.waiting, always.From(evening.Add(c.opensIn))
+		s.Notices[7].Availability.Speed, s.Notices[5].Availability.Speed = 2000, 1500
 		if got := s.chosen(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: chose %v, want %v", name, got, c.want)
 		}

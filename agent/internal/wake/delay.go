@@ -6,7 +6,7 @@ import (
 	"idlegrid/jobs"
 )
 
-// A PC that leaves the pool unannounced is not woken until its Offer.Delay has passed. A peer that did not see it leave counts from
+// A PC that leaves the pool unannounced is not woken until its Availability.Delay has passed. A peer that did not see it leave counts from
 // its own start or resume, and asks other peers whenever it syncs.
 
 // Resumed must be called after this machine's sleep, in which other PCs may have come and gone.
@@ -17,20 +17,20 @@ func (b *Board) Resumed() {
 	clear(b.left)
 }
 
-// delays returns the absent PCs whose offers have a delay, and whether each is still running.
+// delays returns the absent PCs whose availability has a delay, and whether each is still running.
 func (b *Board) delays(now time.Time) map[jobs.AgentID]bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	running := map[jobs.AgentID]bool{}
 	for id, n := range b.notices {
-		if _, present := b.joined[id]; present || n.Offer == nil || n.Offer.Delay == 0 {
+		if _, present := b.joined[id]; present || n.Availability == nil || n.Availability.Delay == 0 {
 			continue
 		}
 		since, seen := b.left[id]
 		if !seen {
 			since = b.watchingSince
 		}
-		running[id] = now.Sub(since).Abs() < n.Offer.Delay
+		running[id] = now.Sub(since).Abs() < n.Availability.Delay
 	}
 	return running
 }

@@ -13,7 +13,7 @@ import (
 func TestDelayIsLearnedFromAPeerThatSawThePCLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pc := sleeper(1)
-		pc.Offer.Delay = 5 * time.Minute
+		pc.Availability.Delay = 5 * time.Minute
 		newBoard := func() *Board {
 			return &Board{notices: map[jobs.AgentID]*Notice{pc.Agent: pc}, left: map[jobs.AgentID]time.Time{}}
 		}

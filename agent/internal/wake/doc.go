@@ -30,7 +30,7 @@
 // owner counts as away, as when GNOME turns an unlocked screen on. No other PC is woken in its place for up to 20 minutes (maxStartDelay).
 //
 // After a sleep that the PC could not announce, peers first wait for the policy's idle time, because the owner may have pressed the
-// button (Offer.Delay). Package harvest decides whether a PC may be woken at all.
+// button (Availability.Delay). Package harvest decides whether a PC may be woken at all.
 //
 // # Waking by timer
 //

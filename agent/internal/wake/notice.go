@@ -29,8 +29,8 @@ const (
 	macBytes = 6
 )
 
-// Offer says how and when a sleeping PC may be woken, and what it can run.
-type Offer struct {
+// Availability says how and when a sleeping PC may be woken, and what it can run.
+type Availability struct {
 	MAC            net.HardwareAddr
 	Windows        Windows
 	Cores          int
@@ -79,11 +79,11 @@ func (ws Windows) Next(at time.Time) time.Time {
 
 // Content is the part of a notice that its machine chooses.
 type Content struct {
-	Subnet netip.Prefix // valid if the PC has the policy key wake
-	Offer  *Offer       // nil: no packet may wake it
-	Awake  bool         // the PC has not announced sleep, and publishes its offer in advance
-	Jobs   []JobState   // the most important first, because those that do not fit are left out
-	Reach  []netip.Prefix
+	Subnet       netip.Prefix  // valid if the PC has the policy key wake
+	Availability *Availability // nil: no packet may wake it
+	Awake        bool          // the PC has not announced sleep, and publishes its availability in advance
+	Jobs         []JobState    // the most important first, because those that do not fit are left out
+	Reach        []netip.Prefix
 }
 
 // JobState is what a PC has of one job.
@@ -123,20 +123,20 @@ type Notice struct {
 
 // wakeable reports whether a magic packet may be sent to the PC at a time.
 func (n *Notice) wakeable(at time.Time) bool {
-	return n.Offer != nil && n.voucher.Class == peer.Office && n.Offer.Windows.Allow(at)
+	return n.Availability != nil && n.voucher.Class == peer.Office && n.Availability.Windows.Allow(at)
 }
 
 // contentToProto encodes as many of the content's jobs as fit.
 func contentToProto(c Content) *gridv1.SleepNotice {
 	const headerBytes = 512 // for the fields that Board.Publish adds
-	p := &gridv1.SleepNotice{Awake: c.Awake && c.Offer != nil}
+	p := &gridv1.SleepNotice{Awake: c.Awake && c.Availability != nil}
 	if c.Subnet.IsValid() {
 		p.Subnet = c.Subnet.String()
 	}
 	for _, subnet := range c.Reach[:min(len(c.Reach), MaxReach)] {
 		p.Reaches = append(p.Reaches, subnet.String())
 	}
-	if o := c.Offer; o != nil {
+	if o := c.Availability; o != nil {
 		p.Offer = &gridv1.WakeOffer{Mac: o.MAC, Cores: uint32(o.Cores), Memory: o.Memory, Speed: o.Speed, NativePlatform: o.NativePlatform}
 		p.Offer.Delay = uint32(o.Delay / time.Second)
 		for _, w := range o.Windows {
@@ -233,12 +233,12 @@ func (n *Notice) decodeNetwork(p *gridv1.SleepNotice) (err error) {
 		return jobs.Errorf(jobs.Invalid, "waking needs a MAC address of %d bytes and an IPv4 subnet", macBytes)
 	}
 	n.Awake = p.GetAwake()
-	n.Offer = &Offer{
+	n.Availability = &Availability{
 		MAC: o.GetMac(), Cores: int(min(o.GetCores(), maxCores)), Memory: o.GetMemory(), Speed: o.GetSpeed(), NativePlatform: o.GetNativePlatform(),
 		Delay: time.Duration(o.GetDelay()) * time.Second,
 	}
 	for _, w := range o.GetWindows() {
-		n.Offer.Windows = append(n.Offer.Windows, Window{fromSeconds(w.GetFrom()), fromSeconds(w.GetUntil())})
+		n.Availability.Windows = append(n.Availability.Windows, Window{fromSeconds(w.GetFrom()), fromSeconds(w.GetUntil())})
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (r *relay) send(pc *Notice, now time.Time) error {
 	if !r.allow(pc.Agent, now) {
 		return jobs.Errorf(jobs.Exhausted, "this peer has just sent its share of magic packets")
 	}
-	return r.lan.Broadcast(netip.AddrPortFrom(broadcastAddress(subnets[i]), Port), MagicPacket(pc.Offer.MAC))
+	return r.lan.Broadcast(netip.AddrPortFrom(broadcastAddress(subnets[i]), Port), MagicPacket(pc.Availability.MAC))
 }
 
 func (r *relay) allow(pc jobs.AgentID, now time.Time) bool {

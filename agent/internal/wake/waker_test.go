@@ -54,7 +54,7 @@ func TestRelay(t *testing.T) {
 		return pc
 	}
 	awake := sleeper(4)
-	awake.Offer = nil
+	awake.Availability = nil
 	for i, step := range []struct {
 		pc   *Notice
 		want jobs.ErrorKind // of the refusal

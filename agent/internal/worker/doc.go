@@ -29,16 +29,16 @@
 //
 // If long units fill the agent, an express unit may pause one of them (schedule/preempt.go). Agents with free slots get two seconds
 // to take the unit first. The pause ends when the express unit does, or another slot frees up. If the allowance runs out or the
-// owner's offer shrinks before that, the express unit is stopped and released. The paused unit loses no work.
+// owner's allotment shrinks before that, the express unit is stopped and released. The paused unit loses no work.
 //
 // # Memory
 //
 // If a native job states no memory limit, a unit that exceeds its limit restarts with the next higher one, without using up a retry
 // (memory.go). The job's later units start with that limit here, unless the unit is an exception among the latest eight. Every run
-// counts against the owner's offer with its own limit. A unit fails only when it exceeds the whole offer.
+// counts against the owner's allotment with its own limit. A unit fails only when it exceeds the whole allotment.
 //
-// The first limit is the manifest's, by default 1 GiB. The further ones are the offer and its half, quarter and so on, so that units fill
-// the offer without a remainder (memorySteps). A unit gets the lowest of those that is at least 1.5 times the limit that it has exceeded,
+// The first limit is the manifest's, by default 1 GiB. The further ones are the allotment and its half, quarter and so on, so that units fill
+// the allotment without a remainder (memorySteps). A unit gets the lowest of those that is at least 1.5 times the limit that it has exceeded,
 // but no more than the grid's maximum. A machine without an owner offers three quarters of its memory, because a leak must not take it all.
 //
 // # Waiting
@@ -62,7 +62,7 @@
 //
 // # The owner
 //
-// SetOffer freezes units at once, without waiting for a step. Frozen units keep their leases at first. If the owner stays, the
-// leases are released, and a frozen unit without a recent checkpoint is kept in memory for as long as the offer allows. Before
+// SetAllotment freezes units at once, without waiting for a step. Frozen units keep their leases at first. If the owner stays, the
+// leases are released, and a frozen unit without a recent checkpoint is kept in memory for as long as the allotment allows. Before
 // the machine sleeps, the same happens at once (suspend.go).
 package worker

@@ -23,11 +23,11 @@ const (
 
 var errOutgrown = errors.New("it needs more memory")
 
-// memorySteps are the limits that a job's units can get on this agent. After the first, they are the PC's offer and its half,
-// quarter and so on, so that the units fill the offer without a remainder.
+// memorySteps are the limits that a job's units can get on this agent. After the first, they are the PC's allotment and its half,
+// quarter and so on, so that the units fill the allotment without a remainder.
 type memorySteps struct {
 	first, last uint64
-	offer       uint64
+	allotment   uint64
 	// fairShare is the limit up to which memory leaves no slot empty.
 	fairShare uint64
 }
@@ -37,7 +37,7 @@ func (s memorySteps) atLeast(bytes uint64) uint64 {
 	if bytes <= s.first {
 		return s.first
 	}
-	step := s.offer
+	step := s.allotment
 	for step/2 >= bytes {
 		step /= 2
 	}
@@ -59,9 +59,9 @@ func (w *Worker) memorySteps(j *job) memorySteps {
 	s := memorySteps{first: max(1, m.Memory), last: max(1, m.Memory)}
 	if m.MemoryGrows() {
 		// A machine without an owner offers all of its memory, but a unit with a leak must not take that.
-		s.offer = cmp.Or(capacity.Memory, w.o.Memory/4*3, m.MemoryCeiling)
-		s.last = max(s.first, min(s.offer, m.MemoryCeiling)/mebibyte*mebibyte)
-		s.fairShare = s.offer / uint64(max(1, capacity.Slots/m.UnitCores()))
+		s.allotment = cmp.Or(capacity.Memory, w.o.Memory/4*3, m.MemoryCeiling)
+		s.last = max(s.first, min(s.allotment, m.MemoryCeiling)/mebibyte*mebibyte)
+		s.fairShare = s.allotment / uint64(max(1, capacity.Slots/m.UnitCores()))
 	}
 	return s
 }

@@ -12,7 +12,7 @@ import (
 // stepsOf returns the steps of a job on a machine with eight slots and 32,000 MiB. The arguments are in MiB.
 func stepsOf(offer, ceiling uint64) memorySteps {
 	w, j := &Worker{o: Options{Slots: 8, Memory: 32000 << 20}}, &job{}
-	w.offers.capacity = schedule.Resources{Slots: 8, Memory: offer << 20}
+	w.allotments.capacity = schedule.Resources{Slots: 8, Memory: offer << 20}
 	j.Manifest = &manifest.Manifest{Runtime: manifest.RuntimeNative, Memory: 1 << 30, MemoryCeiling: ceiling << 20}
 	return w.memorySteps(j)
 }

@@ -113,8 +113,8 @@ func (r *rig) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func (r *rig) offer(o Offer) {
-	r.agent.Must(r.SetOffer(o))
+func (r *rig) offer(o Allotment) {
+	r.agent.Must(r.SetAllotment(o))
 	r.pass(time.Second)
 }
 

@@ -8,16 +8,16 @@ import (
 )
 
 func TestWorkSavedByKeeping(t *testing.T) {
-	keep, work := Offer{GiveBack: true, KeepFrozen: 12 * time.Hour}, Offer{Slots: 1, KeepFrozen: 12 * time.Hour}
+	keep, work := Allotment{GiveBack: true, KeepFrozen: 12 * time.Hour}, Allotment{Slots: 1, KeepFrozen: 12 * time.Hour}
 	for name, test := range map[string]struct {
-		offers []Offer // each lasts ten minutes
+		offers []Allotment // each lasts ten minutes
 		saved  time.Duration
 	}{
-		"only frozen":         {[]Offer{work, {}}, 0},
-		"kept":                {[]Offer{work, keep}, 10 * time.Minute},
-		"frozen, then kept":   {[]Offer{work, {}, work, keep}, 20 * time.Minute},
-		"kept twice":          {[]Offer{work, keep, work, keep}, 20 * time.Minute},
-		"kept, and then lost": {[]Offer{work, keep, {GiveBack: true}}, 0},
+		"only frozen":         {[]Allotment{work, {}}, 0},
+		"kept":                {[]Allotment{work, keep}, 10 * time.Minute},
+		"frozen, then kept":   {[]Allotment{work, {}, work, keep}, 20 * time.Minute},
+		"kept twice":          {[]Allotment{work, keep, work, keep}, 20 * time.Minute},
+		"kept, and then lost": {[]Allotment{work, keep, {GiveBack: true}}, 0},
 	} {
 		withRig(t, func(r *rig) {
 			r.unit = takes(time.Hour)

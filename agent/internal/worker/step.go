@@ -16,7 +16,7 @@ import (
 func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	// First bring the state up to date. These calls may end leases or free room, which the decision must see.
 	w.detectSuspend(now)
-	w.observeOffer(now)
+	w.observeAllotment(now)
 	if !now.Before(w.jobs.refreshAt) {
 		w.refreshJobs(now)
 	}

@@ -17,7 +17,7 @@ func (w *Worker) SaveCheckpoints(ctx context.Context, timeout time.Duration) err
 	return w.await(ctx, timeout, func(time.Time) bool { return w.checkpointsSaved(pending) })
 }
 
-// Settle waits until the finished units are reported, and the stewards know of all released leases. The current offer
+// Settle waits until the finished units are reported, and the stewards know of all released leases. The current allotment
 // must release all leases. Whatever is left is sent after the machine has resumed.
 func (w *Worker) Settle(ctx context.Context, timeout time.Duration) error {
 	return w.await(ctx, timeout, func(now time.Time) bool {

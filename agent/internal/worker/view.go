@@ -61,11 +61,11 @@ func (w *Worker) view(shards []*shard, now time.Time) schedule.View {
 }
 
 func (w *Worker) machineView() schedule.Machine {
-	offer, c := w.offers.current.Load(), &w.condition
+	allotment, c := w.allotments.current.Load(), &w.condition
 	return schedule.Machine{
-		Offered:  schedule.Resources{Slots: max(0, min(w.o.Slots, offer.Slots)), Memory: offer.Memory},
-		Capacity: w.capacity(), TotalMemory: w.o.Memory, SlotsSince: w.offers.slotsSince,
-		GiveBack: offer.GiveBack, Metered: offer.Metered, KeepFrozen: offer.KeepFrozen, KeptMemory: offer.KeptMemory,
+		Offered:  schedule.Resources{Slots: max(0, min(w.o.Slots, allotment.Slots)), Memory: allotment.Memory},
+		Capacity: w.capacity(), TotalMemory: w.o.Memory, SlotsSince: w.allotments.slotsSince,
+		GiveBack: allotment.GiveBack, Metered: allotment.Metered, KeepFrozen: allotment.KeepFrozen, KeptMemory: allotment.KeptMemory,
 		Conditions: schedule.Stopping.If(c.stopping) |
 			schedule.Leaving.If(c.leaving) |
 			schedule.Upgrading.If(w.upgrading.Load()) |

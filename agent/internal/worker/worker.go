@@ -23,7 +23,7 @@ type Worker struct {
 	wakes        chan jobs.JobID
 	unresponsive chan struct{} // closed during shutdown, when the worker answers no more questions
 	steps        atomic.Int64
-	offers       offers
+	allotments   allotments
 	upgrading    atomic.Bool
 	downloading  atomic.Int64 // bytes
 
@@ -58,7 +58,7 @@ func New(o Options) *Worker {
 		o: o, log: o.Log.With("component", "worker"), loop: loop.New(), jobs: newJobList(),
 		wakes: make(chan jobs.JobID, 64), unresponsive: make(chan struct{}), decrypted: map[*loadedProgram]*job{},
 	}
-	w.offers.current.Store(&Offer{Slots: o.Slots})
+	w.allotments.current.Store(&Allotment{Slots: o.Slots})
 	storage := o.Storage
 	w.stewards = link.NewStewards(link.Options{
 		Self: o.Author.ID, Members: o.Pool.Members, Dial: o.Pool.Dial, Local: o.Pool.Steward, Lease: o.Pool.Lease,

@@ -174,8 +174,8 @@ func TestBackoffDelays(t *testing.T) {
 }
 
 func TestFrozenUnitIsKept(t *testing.T) {
-	keep := Offer{GiveBack: true, KeepFrozen: 12 * time.Hour, KeptMemory: 1 << 30}
-	ownerLeaves := func(r *rig) { r.offer(Offer{Slots: 1, KeepFrozen: 12 * time.Hour}) }
+	keep := Allotment{GiveBack: true, KeepFrozen: 12 * time.Hour, KeptMemory: 1 << 30}
+	ownerLeaves := func(r *rig) { r.offer(Allotment{Slots: 1, KeepFrozen: 12 * time.Hour}) }
 	for name, test := range map[string]struct {
 		then     func(*rig)
 		accepted uint64
@@ -185,7 +185,7 @@ func TestFrozenUnitIsKept(t *testing.T) {
 			r.locked(func() { r.drop, r.withhold = []*gridv1.Run{{Count: 1}}, true })
 			ownerLeaves(r)
 		}, 0},
-		"memory becomes short": {func(r *rig) { r.offer(Offer{GiveBack: true}) }, 0},
+		"memory becomes short": {func(r *rig) { r.offer(Allotment{GiveBack: true}) }, 0},
 		"its time is up":       {func(r *rig) { r.pass(11*time.Hour + time.Minute) }, 0},
 	} {
 		withRig(t, func(r *rig) {
@@ -227,10 +227,10 @@ func TestKeptUnitIsInvisibleToOthers(t *testing.T) {
 			return n
 		}
 		whileRunning := readable()
-		r.offer(Offer{GiveBack: true, KeepFrozen: time.Hour})
+		r.offer(Allotment{GiveBack: true, KeepFrozen: time.Hour})
 		r.pass(time.Minute)
 		whileKept, before := readable(), reports()
-		r.offer(Offer{GiveBack: true})
+		r.offer(Allotment{GiveBack: true})
 		if r.pass(time.Hour); !whileRunning || whileKept || reports() != before {
 			t.Errorf("its output is readable: %v, then %v; its end caused %d reports", whileRunning, whileKept, reports()-before)
 		}
@@ -258,7 +258,7 @@ func TestStalledUnitIsReleasedUnlessFrozen(t *testing.T) {
 			}
 			r.submit(1)
 			r.pass(time.Second)
-			r.offer(Offer{Slots: slots})
+			r.offer(Allotment{Slots: slots})
 			if r.pass(stallTimeout + 15*time.Second); r.current().Held != wantHeld {
 				t.Errorf("with %d slots: %+v", slots, r.current())
 			}
@@ -290,9 +290,9 @@ func TestFairShareIsByPerson(t *testing.T) {
 
 func TestDownloadsStopOnlyWhenTheyMust(t *testing.T) {
 	for name, test := range map[string]struct {
-		offer Offer
+		offer Allotment
 		took  time.Duration
-	}{"a short visit": {Offer{}, time.Hour}, "a metered network": {Offer{Metered: true}, 90 * time.Minute}} {
+	}{"a short visit": {Allotment{}, time.Hour}, "a metered network": {Allotment{Metered: true}, 90 * time.Minute}} {
 		withRig(t, func(r *rig) {
 			r.fetch = func(ctx context.Context) error {
 				select {
@@ -305,7 +305,7 @@ func TestDownloadsStopOnlyWhenTheyMust(t *testing.T) {
 			job := r.submit(1, remoteProgram)
 			r.pass(30 * time.Minute)
 			r.offer(test.offer)
-			r.offer(Offer{Slots: 1})
+			r.offer(Allotment{Slots: 1})
 			r.pass(test.took - 31*time.Minute)
 			r.expectIdle("preparing the program of job test")
 			early := r.obstaclesOf(job)
@@ -326,7 +326,7 @@ func TestInstallationIsShownAndCountsAsWork(t *testing.T) {
 		}))
 		r.expectIdle("installing packages for job test")
 		installing := r.obstaclesOf(job)
-		r.offer(Offer{})
+		r.offer(Allotment{})
 		r.locked(func() {
 			if installing != (Obstacles{Installing: true}) || !slices.Equal(r.working, []bool{true, false}) {
 				t.Errorf("obstacles %+v; working was %v", installing, r.working)
@@ -413,9 +413,9 @@ func TestIdleReasons(t *testing.T) {
 		"the blobs kept here leave no room for outcomes":      func(r *rig) { r.agent.Dir.SetQuota(1 << 20) },
 		"no steward of job test answers: no route":            func(r *rig) { r.silent = true },
 		"no unit of job test is available for this PC now (5": func(r *rig) { r.withhold = true },
-		"memory: a unit of job test may have 64 MiB":          func(r *rig) { r.offer(Offer{Slots: 1, Memory: 1 << 20}) },
+		"memory: a unit of job test may have 64 MiB":          func(r *rig) { r.offer(Allotment{Slots: 1, Memory: 1 << 20}) },
 		"job test is refused here: not alice": func(r *rig) {
-			r.offer(Offer{Slots: 1, Takes: func(*manifest.Manifest) error { return errors.New("not alice") }})
+			r.offer(Allotment{Slots: 1, Takes: func(*manifest.Manifest) error { return errors.New("not alice") }})
 		},
 	} {
 		withRig(t, func(r *rig) {

@@ -97,12 +97,12 @@ func (a *Agent) Submit(person string, units uint64, changes ...func(*manifest.Ma
 	}
 	payload, err := m.Encode()
 	a.Must(err)
-	offer := records.Offer{
+	offer := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeManifest, payload, submitter.Key)},
 		Chains: [][][]byte{submitter.Chain, coordinator.Chain},
 	}
 	offer.Envelope.Countersign(coordinator.Key)
-	if _, refused, err := a.Store.Add(a.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := a.Store.Add(a.t.Context(), []records.WithChains{offer}, false); err != nil || len(refused) > 0 {
 		a.t.Fatalf("cannot add a job: %v, %v", refused, err)
 	}
 	job, err := a.Store.Job(jobs.JobID(offer.Envelope.ID()))
@@ -115,8 +115,8 @@ func (a *Agent) Submit(person string, units uint64, changes ...func(*manifest.Ma
 func (a *Agent) Stop(job jobs.JobID, units ...uint64) {
 	a.t.Helper()
 	operator, stop := a.grid.Role(peer.Operator, "it"), record.Stop{Job: job, Units: units}
-	offer := records.Offer{Record: records.Record{Envelope: record.Sign(record.TypeStop, stop.Encode(), operator.Key)}, Chains: [][][]byte{operator.Chain}}
-	if _, refused, err := a.Store.Add(a.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+	offer := records.WithChains{Record: records.Record{Envelope: record.Sign(record.TypeStop, stop.Encode(), operator.Key)}, Chains: [][][]byte{operator.Chain}}
+	if _, refused, err := a.Store.Add(a.t.Context(), []records.WithChains{offer}, false); err != nil || len(refused) > 0 {
 		a.t.Fatalf("cannot stop units: %v, %v", refused, err)
 	}
 }

@@ -94,7 +94,7 @@ func TestAWrongClockDeletesNothing(t *testing.T) {
 		n, stop := p.serve(1, p.folder())
 		defer stop()
 		job, offer := p.job()
-		_, refused, err := n.Store.Add(p.t.Context(), []records.Offer{offer}, true)
+		_, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{offer}, true)
 		if err != nil || len(refused) > 0 {
 			t.Fatal(err, refused)
 		}

@@ -307,7 +307,7 @@ func (n *Node) introduce(ctx context.Context, to grpc.ClientConnInterface, job j
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	refused, err := records.Push(ctx, to, []records.Offer{manifest}, false)
+	refused, err := records.Push(ctx, to, []records.WithChains{manifest}, false)
 	if err == nil && len(refused) > 0 {
 		return jobs.Errorf(jobs.Denied, "it refuses the job's manifest: %s", refused[0].Reason)
 	}

@@ -63,7 +63,7 @@ func inArchivedPool(t *testing.T, test func(*archivedPool)) {
 	})
 }
 
-func (a *archivedPool) giveToAll(offer records.Offer) {
+func (a *archivedPool) giveToAll(offer records.WithChains) {
 	for _, n := range append(slices.Clone(a.nodes), a.coordinator) {
 		if n != nil {
 			a.add(n, offer)

@@ -259,7 +259,7 @@ func TestP6LostRecords(t *testing.T) {
 func (p *pool) jobWithPack(n *Node) jobs.JobID {
 	p.t.Helper()
 	job, offer := p.job()
-	_, refused, err := n.Store.Add(p.t.Context(), []records.Offer{offer}, false)
+	_, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{offer}, false)
 	if err != nil || len(refused) > 0 {
 		p.t.Fatal(refused, err)
 	}
@@ -269,7 +269,7 @@ func (p *pool) jobWithPack(n *Node) jobs.JobID {
 }
 
 // job makes a job that expires in two hours, as the coordinator hands it over.
-func (p *pool) job(change ...func(*manifest.Manifest)) (jobs.JobID, records.Offer) {
+func (p *pool) job(change ...func(*manifest.Manifest)) (jobs.JobID, records.WithChains) {
 	p.t.Helper()
 	submitter, coordinator := p.authority.Role(peer.Submitter, "alice"), p.authority.Role(peer.Coordinator, "")
 	now := time.Now().Truncate(time.Second)
@@ -283,7 +283,7 @@ func (p *pool) job(change ...func(*manifest.Manifest)) (jobs.JobID, records.Offe
 	}
 	payload, err := m.Encode()
 	p.must(err)
-	o := records.Offer{Chains: [][][]byte{submitter.Chain, coordinator.Chain}}
+	o := records.WithChains{Chains: [][][]byte{submitter.Chain, coordinator.Chain}}
 	o.Envelope = record.Sign(record.TypeManifest, payload, submitter.Key)
 	o.Envelope.Countersign(coordinator.Key)
 	return jobs.JobID(o.Envelope.ID()), o
@@ -322,9 +322,9 @@ func TestP5EndedBlobsGo(t *testing.T) {
 		blob := jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}
 		policy := PeerPolicy{Store: n.Store}
 		agent, operator := p.authority.Agent().Caller(), p.authority.Role(peer.Operator, "it")
-		add := func(o records.Offer) {
+		add := func(o records.WithChains) {
 			t.Helper()
-			if _, refused, err := n.Store.Add(p.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
+			if _, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{o}, false); err != nil || len(refused) > 0 {
 				t.Fatal(refused, err)
 			}
 		}
@@ -332,7 +332,7 @@ func TestP5EndedBlobsGo(t *testing.T) {
 		p.must(policy.MayWrite(agent, blobs.For(job), blob))
 		p.must(n.Blobs.Put(blobs.For(job), blob, bytes.NewReader(data)))
 		c := record.Cancel{Job: job}
-		add(records.Offer{
+		add(records.WithChains{
 			Record: records.Record{Envelope: record.Sign(record.TypeCancel, c.Encode(), operator.Key)}, Chains: [][][]byte{operator.Chain},
 		})
 		if err := policy.MayWrite(agent, blobs.For(job), blob); jobs.KindOf(err) != jobs.Expired {
@@ -366,9 +366,9 @@ func TestRefusedForNowIsOfferedAgain(t *testing.T) {
 			Job: job, Author: a.ID(), Counter: 1, Runtime: "r 1", Platform: "linux/amd64", Pack: pack,
 			Bundles: []record.BundleReport{{Units: []record.UnitReport{{Outcome: jobs.DigestOf(nil)}}}},
 		}
-		bare := records.Offer{Chains: [][][]byte{a.Identity().Chain}}
+		bare := records.WithChains{Chains: [][][]byte{a.Identity().Chain}}
 		bare.Envelope = record.Sign(record.TypeReport, report.Encode(), a.Identity().Key)
-		add := func(n *Node, offers ...records.Offer) {
+		add := func(n *Node, offers ...records.WithChains) {
 			t.Helper()
 			if _, refused, err := n.Store.Add(p.t.Context(), offers, false); err != nil || len(refused) > 0 {
 				t.Fatal(refused, err)
@@ -407,7 +407,7 @@ func TestHungPeers(t *testing.T) {
 		defer stopC()
 		p.within(time.Minute, "all are reachable", func() bool { return reachable(a, b, c) })
 		job, offer := p.job()
-		if _, _, err := b.Store.Add(p.t.Context(), []records.Offer{offer}, false); err != nil {
+		if _, _, err := b.Store.Add(p.t.Context(), []records.WithChains{offer}, false); err != nil {
 			t.Fatal(err)
 		}
 		hung, _ := a.Member(c.ID())

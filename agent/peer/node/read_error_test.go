@@ -20,11 +20,11 @@ func TestAReadErrorDeletesNoBlobs(t *testing.T) {
 		archived := p.jobWithPack(n)
 		_, running := p.job() // With it, the store is known not to be empty.
 		operator := p.authority.Role(peer.Operator, "it")
-		cancel := records.Offer{Chains: [][][]byte{operator.Chain}}
+		cancel := records.WithChains{Chains: [][][]byte{operator.Chain}}
 		cancel.Envelope = record.Sign(record.TypeCancel, (&record.Cancel{Job: archived}).Encode(), operator.Key)
 		tally, err := records.SignTally(&gridv1.Tally{Job: archived[:], Archived: time.Now().Unix(), Shards: []*gridv1.ShardTally{{}}}, p.authority.Role(peer.Coordinator, ""))
 		p.must(err)
-		if _, refused, err := n.Store.Add(p.t.Context(), []records.Offer{running, cancel, tally}, false); err != nil || len(refused) > 0 {
+		if _, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{running, cancel, tally}, false); err != nil || len(refused) > 0 {
 			p.t.Fatal(refused, err)
 		}
 		p.must(n.Store.Close())

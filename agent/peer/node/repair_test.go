@@ -61,7 +61,7 @@ func inOffice(t *testing.T, agents int, clock [2]int, f func(*office)) {
 		})
 		o.job = job
 		for _, n := range o.nodes {
-			if _, refused, err := n.Store.Add(p.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+			if _, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{offer}, false); err != nil || len(refused) > 0 {
 				t.Fatal(refused, err)
 			}
 		}
@@ -360,7 +360,7 @@ func TestI16LargeBlobsByDay(t *testing.T) {
 		o.job = job
 		for _, n := range o.nodes {
 			n.Throttle.Set(64<<10, 5<<20)
-			_, _, err := n.Store.Add(t.Context(), []records.Offer{offer}, false)
+			_, _, err := n.Store.Add(t.Context(), []records.WithChains{offer}, false)
 			o.must(err)
 		}
 		members := o.nodes[0].Members()
@@ -613,8 +613,8 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 				n, stop := p.serve(1, p.folder())
 				defer stop()
 				time.Sleep(time.Minute) // until it counts as reachable
-				add := func(o records.Offer) {
-					_, refused, err := n.Store.Add(t.Context(), []records.Offer{o}, false)
+				add := func(o records.WithChains) {
+					_, refused, err := n.Store.Add(t.Context(), []records.WithChains{o}, false)
 					if err != nil || len(refused) > 0 {
 						t.Fatal(refused, err)
 					}
@@ -640,7 +640,7 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 				refused("with both live", "1")
 				operator := p.authority.Role(peer.Operator, "")
 				cancel := record.Cancel{Job: cancelled}
-				offer := records.Offer{Chains: [][][]byte{operator.Chain}}
+				offer := records.WithChains{Chains: [][][]byte{operator.Chain}}
 				offer.Envelope = record.Sign(record.TypeCancel, cancel.Encode(), operator.Key)
 				add(offer)
 				p.must(put(live, "1"))
@@ -864,14 +864,14 @@ func (o *office) report(counter uint64, data []byte, receipts ...*Node) (have fu
 		Job: o.job, Author: author.ID(), Counter: counter, Runtime: "r 1", Platform: "linux/amd64", Pack: pack,
 		Bundles: []record.BundleReport{{Units: []record.UnitReport{{Outcome: jobs.DigestOf(nil)}}}},
 	}
-	offer := records.Offer{Chains: [][][]byte{author.Identity().Chain}}
+	offer := records.WithChains{Chains: [][][]byte{author.Identity().Chain}}
 	offer.Envelope = record.Sign(record.TypeReport, report.Encode(), author.Identity().Key)
 	for _, n := range receipts {
 		r := record.Receipt{Holder: n.ID(), Blob: pack, Job: o.job}
 		offer.Receipts = append(offer.Receipts, record.Sign(record.TypeReceipt, r.Encode(), n.Identity().Key))
 		offer.Chains = append(offer.Chains, n.Identity().Chain)
 	}
-	_, refused, err := author.Store.Add(o.t.Context(), []records.Offer{offer}, false)
+	_, refused, err := author.Store.Add(o.t.Context(), []records.WithChains{offer}, false)
 	if err != nil || len(refused) > 0 {
 		o.t.Fatal(refused, err)
 	}

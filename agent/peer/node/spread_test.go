@@ -27,7 +27,7 @@ func TestP5Behind(t *testing.T) {
 		p.within(time.Minute, "both have heard each other", func() bool { return reachable(a, b) && !a.Behind() && !b.Behind() })
 
 		job, offer := p.job()
-		if _, _, err := b.Store.Add(t.Context(), []records.Offer{offer}, false); err != nil {
+		if _, _, err := b.Store.Add(t.Context(), []records.WithChains{offer}, false); err != nil {
 			t.Fatal(err)
 		}
 		a.Woke()
@@ -110,14 +110,14 @@ func TestStatementsAreRelayed(t *testing.T) {
 	})
 }
 
-func signedBy(id *identity.Identity, typ string, payload []byte) records.Offer {
-	return records.Offer{Record: records.Record{Envelope: record.Sign(typ, payload, id.Key)}, Chains: [][][]byte{id.Chain}}
+func signedBy(id *identity.Identity, typ string, payload []byte) records.WithChains {
+	return records.WithChains{Record: records.Record{Envelope: record.Sign(typ, payload, id.Key)}, Chains: [][][]byte{id.Chain}}
 }
 
 // add gives a node a record that it must accept.
-func (p *pool) add(n *Node, offer records.Offer) {
+func (p *pool) add(n *Node, offer records.WithChains) {
 	p.t.Helper()
-	if _, refused, err := n.Store.Add(p.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := n.Store.Add(p.t.Context(), []records.WithChains{offer}, false); err != nil || len(refused) > 0 {
 		p.t.Fatal(refused, err)
 	}
 }

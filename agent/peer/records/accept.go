@@ -27,14 +27,13 @@ type Record struct {
 	Receipts []record.Envelope // of a report: the holders' receipts for its pack
 }
 
-// Offer is a record on its way, with the certificate chains of its signers where the other side may lack
-// them.
-type Offer struct {
+// WithChains is a record in transit, with the certificate chains of its signers if the receiver may lack them.
+type WithChains struct {
 	Record
 	Chains [][][]byte
 }
 
-// Refusal says why an offer was not kept.
+// Refusal says why a record was not kept.
 type Refusal struct {
 	ID     jobs.Digest
 	Reason string
@@ -148,7 +147,7 @@ func decodePayload(r Record, id jobs.Digest) (accepted, error) {
 }
 
 // decodeOffer checks an offer's bounds and chains, but not its signatures.
-func (s *Store) decodeOffer(o Offer) (accepted, error) {
+func (s *Store) decodeOffer(o WithChains) (accepted, error) {
 	if len(o.Envelope.Signatures) > maxSigners || len(o.Chains) > maxSigners || len(o.Receipts) > maxReceipts {
 		return accepted{}, jobs.Errorf(jobs.Invalid, "record with %d signatures, %d chains, %d receipts is over the bounds",
 			len(o.Envelope.Signatures), len(o.Chains), len(o.Receipts))
@@ -396,15 +395,15 @@ func recordToProto(r Record, chains [][][]byte) *gridv1.Record {
 	return p
 }
 
-func offerFromProto(p *gridv1.Record) (Offer, error) {
+func offerFromProto(p *gridv1.Record) (WithChains, error) {
 	if len(p.GetReceipts()) > maxReceipts || len(p.GetChains()) > maxSigners {
-		return Offer{}, jobs.Errorf(jobs.Invalid, "record with %d receipts and %d chains is over the bounds", len(p.GetReceipts()), len(p.GetChains()))
+		return WithChains{}, jobs.Errorf(jobs.Invalid, "record with %d receipts and %d chains is over the bounds", len(p.GetReceipts()), len(p.GetChains()))
 	}
 	r, err := stored.FromProto(p)
 	if err != nil {
-		return Offer{}, err
+		return WithChains{}, err
 	}
-	o := Offer{Record: Record(r)}
+	o := WithChains{Record: Record(r)}
 	for _, c := range p.GetChains() {
 		o.Chains = append(o.Chains, c.GetCertificates())
 	}

@@ -22,7 +22,7 @@ import (
 // refusal is an offer that a store must refuse, with words of the reason, and whether for good.
 type refusal struct {
 	name  string
-	offer records.Offer
+	offer records.WithChains
 	want  string
 	final bool
 }
@@ -38,7 +38,7 @@ func (w *world) check(s *records.Store, scopes []records.Scope, all []refusal) {
 	}
 	before, authors := digests(), s.Authors()
 	for _, r := range all {
-		kept, refused, err := s.Add(w.t.Context(), []records.Offer{r.offer}, false)
+		kept, refused, err := s.Add(w.t.Context(), []records.WithChains{r.offer}, false)
 		if err != nil || len(kept) > 0 || len(refused) != 1 {
 			w.t.Errorf("%s: kept %v, refused %v, %v", r.name, kept, refused, err)
 			continue
@@ -57,7 +57,7 @@ func (w *world) check(s *records.Store, scopes []records.Scope, all []refusal) {
 }
 
 // forge makes the signature by a key no signature any more.
-func forge(o records.Offer, key ed25519.PrivateKey) records.Offer {
+func forge(o records.WithChains, key ed25519.PrivateKey) records.WithChains {
 	o.Envelope.Signatures = slices.Clone(o.Envelope.Signatures)
 	for i, s := range o.Envelope.Signatures {
 		if s.Key.Equal(key.Public()) {
@@ -68,7 +68,7 @@ func forge(o records.Offer, key ed25519.PrivateKey) records.Offer {
 	return o
 }
 
-func without(o records.Offer, chains ...int) records.Offer {
+func without(o records.WithChains, chains ...int) records.WithChains {
 	kept := [][][]byte{}
 	for i, c := range o.Chains {
 		if !slices.Contains(chains, i) {
@@ -91,7 +91,7 @@ func TestManifestRefused(t *testing.T) {
 	s := w.store()
 	j := w.job()
 	payload := j.offer.Envelope.Payload
-	signed := func(typ string) records.Offer { return w.signed(typ, payload, w.submitter, w.coordinator) }
+	signed := func(typ string) records.WithChains { return w.signed(typ, payload, w.submitter, w.coordinator) }
 	byAgent := w.job(func(m *manifest.Manifest) { m.Submitter = w.agents[0].ID() })
 	stranger := identitytest.NewGrid(t).Role(peer.Submitter, "mallory")
 	foreign := w.job(func(m *manifest.Manifest) { m.Submitter = stranger.ID() })
@@ -136,8 +136,8 @@ func TestReportRefused(t *testing.T) {
 	j := w.job(func(m *manifest.Manifest) { m.Bundle, m.Units = 2, 2*manifest.ShardBundles+3 }) // two shards
 	w.add(s, j.offer)
 	good := j.offered(j.report())
-	report := func(change ...func(*record.Report)) records.Offer { return j.offered(j.report(change...)) }
-	with := func(receipts ...record.Envelope) records.Offer {
+	report := func(change ...func(*record.Report)) records.WithChains { return j.offered(j.report(change...)) }
+	with := func(receipts ...record.Envelope) records.WithChains {
 		o := j.bare(j.report())
 		o.Receipts = receipts
 		return o
@@ -145,7 +145,7 @@ func TestReportRefused(t *testing.T) {
 	pack := j.report().Pack
 	one := j.receipt(w.agents[1], pack)
 	forged := one
-	forged.Signatures = forge(records.Offer{Record: records.Record{Envelope: one}}, w.agents[1].Key).Envelope.Signatures
+	forged.Signatures = forge(records.WithChains{Record: records.Record{Envelope: one}}, w.agents[1].Key).Envelope.Signatures
 	borrowed := record.Sign(record.TypeReceipt, one.Payload, w.agents[2].Key)
 	other := w.job()
 	large := one
@@ -213,7 +213,7 @@ func TestReceiptsOfTheEligible(t *testing.T) {
 		t.Helper()
 		w.pool = change(slices.Clone(all))
 		o := j.offered(j.report())
-		kept, refused, err := s.Add(t.Context(), []records.Offer{o}, false)
+		kept, refused, err := s.Add(t.Context(), []records.WithChains{o}, false)
 		if err != nil || (len(kept) == 1) != want || len(refused) > 0 && refused[0].Final {
 			t.Errorf("%s: kept %v, refused %v, %v", name, kept, refused, err)
 		}
@@ -250,7 +250,7 @@ func TestOwnReportsNeedNoReceipts(t *testing.T) {
 func TestLateReportsOfEndedJobs(t *testing.T) {
 	w := newWorld(t)
 	s := w.store()
-	for name, end := range map[string]func(*theJob) records.Offer{"seal": (*theJob).seal, "cancel": (*theJob).cancel} {
+	for name, end := range map[string]func(*theJob) records.WithChains{"seal": (*theJob).seal, "cancel": (*theJob).cancel} {
 		j := w.job()
 		w.add(s, j.offer)
 		w.check(s, []records.Scope{{}, j.reports(0)}, []refusal{{"before the " + name, j.bare(j.report()), "2 are needed", false}})
@@ -286,7 +286,7 @@ func TestSubmittersWordRefused(t *testing.T) {
 		{"seal by an operator", w.signed(record.TypeSeal, j.seal().Envelope.Payload, w.operator), "has not signed", true},
 		{"ruling by an operator", w.signed(record.TypeRuling, good.Envelope.Payload, w.operator), "has not signed", true},
 		{"forged", forge(good, w.submitter.Key), "does not match", true},
-		{"a cancel's signature on a seal", records.Offer{Record: records.Record{Envelope: record.Envelope{
+		{"a cancel's signature on a seal", records.WithChains{Record: records.Record{Envelope: record.Envelope{
 			Type: record.TypeSeal, Payload: cancel.Envelope.Payload, Signatures: cancel.Envelope.Signatures,
 		}}}, "does not match", true},
 		{"ruling on no unit of the job", j.ruling(1, record.RuledUnit{Unit: 10, Outcome: out}), "ruling on unit 10, the job has 10", true},

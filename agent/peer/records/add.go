@@ -12,8 +12,8 @@ import (
 // Add verifies offers and keeps the good ones; it returns after they are on disk. Tallies come first, so that an archived job
 // is never runnable. Manifests come next, so that the other records find their job. An error means that a read or write failed or
 // that ctx has ended; the records in kept are stored all the same.
-func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
-	var manifests, others, tallies []Offer
+func (s *Store) Add(ctx context.Context, offers []WithChains, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
+	var manifests, others, tallies []WithChains
 	for _, o := range offers {
 		switch o.Envelope.Type {
 		case record.TypeManifest:
@@ -27,7 +27,7 @@ func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 	if kept, refused, err = s.addTallies(ctx, tallies, offers); err != nil {
 		return kept, refused, err
 	}
-	for _, part := range [][]Offer{manifests, others} {
+	for _, part := range [][]WithChains{manifests, others} {
 		k, r, err := s.add(ctx, part, fresh)
 		kept, refused = append(kept, k...), append(refused, r...)
 		if err != nil {
@@ -38,7 +38,7 @@ func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 }
 
 // add is Add for offers that do not need each other.
-func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
+func (s *Store) add(ctx context.Context, offers []WithChains, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
 	add, kept, refused, readErr := s.admit(offers)
 	for _, id := range kept {
 		// The coordinator pushes a manifest twice: first so that its blobs are taken, and then when they are all in place.
@@ -68,7 +68,7 @@ func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 
 // admit sorts offers into new, known and refused ones. An offer that meets a read error is none of these, so its sender offers it again.
 // The caller must pass the new ones to write, even after an error, because they have reserved their quotas.
-func (s *Store) admit(offers []Offer) (add []accepted, known []jobs.Digest, refused []Refusal, readErr error) {
+func (s *Store) admit(offers []WithChains) (add []accepted, known []jobs.Digest, refused []Refusal, readErr error) {
 	done := map[jobs.Digest]bool{}
 	for _, o := range offers {
 		id := o.Envelope.ID()
@@ -90,7 +90,7 @@ func (s *Store) admit(offers []Offer) (add []accepted, known []jobs.Digest, refu
 }
 
 // admitOne returns nil without an error for a record that is stored already.
-func (s *Store) admitOne(o Offer, id jobs.Digest) (*accepted, error) {
+func (s *Store) admitOne(o WithChains, id jobs.Digest) (*accepted, error) {
 	if s.unarchived.has(id) {
 		return nil, nil
 	}

@@ -28,7 +28,7 @@ func TestOfferedTwiceIsKeptOnce(t *testing.T) {
 	j := w.job()
 	report := j.offered(j.report())
 	ruling := j.ruling(1, record.RuledUnit{Unit: 1, Outcome: jobs.DigestOf([]byte("outcome"))})
-	all := []records.Offer{report, j.offer, ruling, report, j.offer, ruling}
+	all := []records.WithChains{report, j.offer, ruling, report, j.offer, ruling}
 	w.add(s, all...)
 	w.add(s, all...)
 	var wg sync.WaitGroup
@@ -43,7 +43,7 @@ func TestOfferedTwiceIsKeptOnce(t *testing.T) {
 	fresh := j.offered(j.report(j.about(failure(4), 0)))
 	for range 8 { // none of them finds it here
 		wg.Go(func() {
-			if kept, refused, err := s.Add(t.Context(), []records.Offer{fresh}, false); err != nil || len(refused) > 0 || len(kept) != 1 {
+			if kept, refused, err := s.Add(t.Context(), []records.WithChains{fresh}, false); err != nil || len(refused) > 0 || len(kept) != 1 {
 				t.Errorf("kept %v, refused %v, %v", kept, refused, err)
 			}
 		})
@@ -70,7 +70,7 @@ func TestBadCopyDoesNotShadowTheGood(t *testing.T) {
 	j := w.job()
 	w.add(s, j.offer)
 	report := j.offered(j.report())
-	kept, refused, err := s.Add(t.Context(), []records.Offer{forge(report, w.agents[0].Key), report}, false)
+	kept, refused, err := s.Add(t.Context(), []records.WithChains{forge(report, w.agents[0].Key), report}, false)
 	if err != nil || len(kept) != 1 || len(refused) != 1 {
 		t.Errorf("kept %v, refused %v, %v", kept, refused, err)
 	}
@@ -98,7 +98,7 @@ func TestChangesAreTold(t *testing.T) {
 	j := w.job()
 	w.add(s, j.offer, j.offered(j.report()), j.offered(j.report()))
 	w.add(s, j.offer)
-	if _, _, err := s.Add(t.Context(), []records.Offer{j.offer}, true); err != nil {
+	if _, _, err := s.Add(t.Context(), []records.WithChains{j.offer}, true); err != nil {
 		t.Fatal(err)
 	}
 	w.add(s, j.cancel())
@@ -122,7 +122,7 @@ func TestP11FloodOfOneAuthor(t *testing.T) {
 	j := w.job(func(m *manifest.Manifest) { m.Units, m.Bundle, m.Retries = 1, 1, 0 })
 	w.add(s, j.offer)
 	limit := records.Spare + 2
-	var flood []records.Offer
+	var flood []records.WithChains
 	for range limit + 3 {
 		flood = append(flood, j.offered(j.report(j.about(failure(0), 0))))
 	}
@@ -153,11 +153,11 @@ func TestP11FloodOverTwoConnections(t *testing.T) {
 	s := w.open(o)
 	j := w.job(func(m *manifest.Manifest) { m.Units, m.Bundle, m.Retries = 1, 1, 0 })
 	w.add(s, j.offer)
-	var flood []records.Offer
+	var flood []records.WithChains
 	for range records.Spare + 3 {
 		flood = append(flood, j.offered(j.report(j.about(failure(0), 0))))
 	}
-	slices.SortFunc(flood, func(a, b records.Offer) int { return a.Envelope.ID().Compare(b.Envelope.ID()) })
+	slices.SortFunc(flood, func(a, b records.WithChains) int { return a.Envelope.ID().Compare(b.Envelope.ID()) })
 	last := records.Spare + 1
 	w.add(s, flood[:last]...)
 	end := s.Begin(t, flood[last])
@@ -194,7 +194,7 @@ func TestP11BystanderOfManyShards(t *testing.T) {
 	s := w.open(o)
 	w.add(s, j.offer)
 	limit := uint64(records.Spare + 2*manifest.ShardBundles)
-	full := func(shard uint32) records.Offer {
+	full := func(shard uint32) records.WithChains {
 		return j.offered(j.report(func(r *record.Report) {
 			first, _ := j.manifest.ShardRange(shard)
 			r.Shard, r.Bundles = shard, nil
@@ -206,7 +206,7 @@ func TestP11BystanderOfManyShards(t *testing.T) {
 	mine, others, tooMuch := 0, uint64(0), 0
 	for shard := range uint32(shards) {
 		steward := slices.ContainsFunc(peer.Stewards(j.shard(shard), w.pool), func(m peer.Member) bool { return m.ID == o.Self })
-		kept, refused, err := s.Add(t.Context(), []records.Offer{full(shard)}, false)
+		kept, refused, err := s.Add(t.Context(), []records.WithChains{full(shard)}, false)
 		switch {
 		case err != nil || len(refused) > 0 && refused[0].Final:
 			t.Fatal(refused, err)
@@ -248,7 +248,7 @@ func TestFloodGoesOnAfterARestart(t *testing.T) {
 		t.Errorf("%d units in %d accounts", used, n)
 	}
 	for sequence := range uint64(6) {
-		if _, _, err := s.Add(t.Context(), []records.Offer{j.ruling(sequence, units...)}, false); err != nil {
+		if _, _, err := s.Add(t.Context(), []records.WithChains{j.ruling(sequence, units...)}, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -264,7 +264,7 @@ func TestOperatorsCancelHasItsOwnRoom(t *testing.T) {
 	s := w.open(o)
 	j := w.job(func(m *manifest.Manifest) { m.Units, m.Bundle = 1, 1 })
 	w.add(s, j.offer)
-	var flood []records.Offer
+	var flood []records.WithChains
 	for sequence := range uint64(records.Spare) {
 		flood = append(flood, j.ruling(sequence, record.RuledUnit{Outcome: jobs.DigestOf([]byte("outcome"))}))
 	}
@@ -303,13 +303,13 @@ func TestNothingIsKeptWithoutTheDisk(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	report := j.offered(j.report())
-	if kept, _, err := s.Add(ended, []records.Offer{report}, false); !errors.Is(err, context.Canceled) || len(kept) > 0 {
+	if kept, _, err := s.Add(ended, []records.WithChains{report}, false); !errors.Is(err, context.Canceled) || len(kept) > 0 {
 		t.Errorf("kept %v, %v", kept, err)
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if kept, _, err := s.Add(t.Context(), []records.Offer{report}, false); err == nil || len(kept) > 0 {
+	if kept, _, err := s.Add(t.Context(), []records.WithChains{report}, false); err == nil || len(kept) > 0 {
 		t.Errorf("kept %v after Close, %v", kept, err)
 	}
 	if used, n := s.Used(j.shard(0), w.agents[0].ID()); testenv.Must(s.Query().Digest(j.reports(0))) != before || used+uint64(n) > 0 {
@@ -348,7 +348,7 @@ func TestPaddingIsCharged(t *testing.T) {
 	s := w.store()
 	j := w.job()
 	w.add(s, j.offer)
-	padded := func(r *record.Report, padding int) records.Offer {
+	padded := func(r *record.Report, padding int) records.WithChains {
 		payload := protowire.AppendTag(r.Encode(), 1000, protowire.BytesType)
 		payload = protowire.AppendBytes(payload, make([]byte, padding))
 		o := j.signed(record.TypeReport, payload, w.agents[0])
@@ -371,7 +371,7 @@ func TestPaddingIsCharged(t *testing.T) {
 	if used, _ := s.Used(j.shard(0), w.agents[0].ID()); used < 400 {
 		t.Errorf("100 KiB of padding count as %d units", used)
 	}
-	_, refused, err := s.Add(t.Context(), []records.Offer{padded(j.report(), 1<<20)}, false)
+	_, refused, err := s.Add(t.Context(), []records.WithChains{padded(j.report(), 1<<20)}, false)
 	if err != nil || len(refused) != 1 {
 		t.Errorf("1 MiB of padding: refused %v, %v", refused, err)
 	}
@@ -383,7 +383,7 @@ func TestP11ReportsOfNoUnits(t *testing.T) {
 	w := newWorld(t)
 	s := w.store()
 	j := w.job()
-	left := func() records.Offer {
+	left := func() records.WithChains {
 		return j.bare(j.report(func(r *record.Report) { r.Bundles, r.Pack, r.Lost = nil, jobs.Blob{}, time.Second }))
 	}
 	one := left()
@@ -395,7 +395,7 @@ func TestP11ReportsOfNoUnits(t *testing.T) {
 		t.Errorf("it counts as %d", used)
 	}
 	for range 10 {
-		var more []records.Offer
+		var more []records.WithChains
 		for range records.Spare / 2 {
 			more = append(more, left())
 		}

@@ -22,7 +22,7 @@ type archival struct {
 }
 
 // addTallies verifies tallies and archives their jobs. It takes missing manifests, seals and cancellations from the other offers.
-func (s *Store) addTallies(ctx context.Context, tallies, offers []Offer) (kept []jobs.Digest, refused []Refusal, err error) {
+func (s *Store) addTallies(ctx context.Context, tallies, offers []WithChains) (kept []jobs.Digest, refused []Refusal, err error) {
 	if len(tallies) == 0 {
 		return nil, nil, nil
 	}
@@ -58,8 +58,8 @@ type jobAndType struct {
 }
 
 // manifestsAndEnds indexes those offers, unverified. Add refuses the malformed ones later.
-func manifestsAndEnds(offers []Offer) map[jobAndType]Offer {
-	found := map[jobAndType]Offer{}
+func manifestsAndEnds(offers []WithChains) map[jobAndType]WithChains {
+	found := map[jobAndType]WithChains{}
 	for _, o := range offers {
 		switch typ := o.Envelope.Type; typ {
 		case record.TypeManifest:
@@ -74,7 +74,7 @@ func manifestsAndEnds(offers []Offer) map[jobAndType]Offer {
 }
 
 // verifyTally checks that a coordinator has signed a tally, and that its job has ended.
-func (s *Store) verifyTally(o Offer, offered map[jobAndType]Offer) (a archival, err error) {
+func (s *Store) verifyTally(o WithChains, offered map[jobAndType]WithChains) (a archival, err error) {
 	if s.o.Reader || len(o.Chains) > maxSigners {
 		return a, jobs.Errorf(jobs.Invalid, "only peers store a tally, with at most %d chains", maxSigners)
 	}
@@ -106,7 +106,7 @@ func (s *Store) verifyTally(o Offer, offered map[jobAndType]Offer) (a archival, 
 }
 
 // jobOfTally returns a tally's job from the store or from the offers.
-func (s *Store) jobOfTally(a *archival, offered map[jobAndType]Offer) (*summary, error) {
+func (s *Store) jobOfTally(a *archival, offered map[jobAndType]WithChains) (*summary, error) {
 	if known, err := s.Query().summary(a.job); known != nil || err != nil {
 		return known, err
 	}
@@ -124,7 +124,7 @@ func (s *Store) jobOfTally(a *archival, offered map[jobAndType]Offer) (*summary,
 }
 
 // requireEnd returns an error unless the store or the offers show that a tally's job has ended.
-func (s *Store) requireEnd(a *archival, job *summary, offered map[jobAndType]Offer) error {
+func (s *Store) requireEnd(a *archival, job *summary, offered map[jobAndType]WithChains) error {
 	if job.over() {
 		return nil
 	}

@@ -28,7 +28,7 @@ func TestReadingTheArchiveHoldsUpNoOtherJob(t *testing.T) {
 		reads++
 		done := make(chan error, 1)
 		go func() {
-			err := errorOf(s.Add(t.Context(), []records.Offer{running.offered(running.report())}, false))
+			err := errorOf(s.Add(t.Context(), []records.WithChains{running.offered(running.report())}, false))
 			done <- cmp.Or(err, s.Runnable(running.id), s.WithLedger(running.shard(0), func(*ledger.Ledger) {}))
 		}()
 		select {
@@ -66,7 +66,7 @@ func TestAnArchivedJobOfSeveralShards(t *testing.T) {
 	w := newWorld(t)
 	o, j := w.options(), w.job(func(m *manifest.Manifest) { m.Units, m.Bundle = 2*perShard+1, 1 })
 	s, stop := w.open(o), record.Stop{Job: j.id, Units: []uint64{7}}
-	report := func(unit uint64) records.Offer { return j.offered(j.report(j.about(success(unit), 0))) }
+	report := func(unit uint64) records.WithChains { return j.offered(j.report(j.about(success(unit), 0))) }
 	w.add(s, j.offer, report(0), report(1), report(2*perShard), w.signed(record.TypeStop, stop.Encode(), w.submitter), j.seal())
 	var tallies []*gridv1.ShardTally
 	var want [][]ledger.Unit
@@ -113,11 +113,11 @@ func TestLoadedArchivedJobsAreBounded(t *testing.T) {
 func TestAQuotaHoldsIfTheJobLeavesMemoryDuringAWrite(t *testing.T) {
 	w := newWorld(t)
 	s, j := w.store(), w.job(func(m *manifest.Manifest) { m.Units, m.Bundle, m.Retries = 1, 1, 0 })
-	var flood []records.Offer
+	var flood []records.WithChains
 	for range records.Spare + 3 {
 		flood = append(flood, j.offered(j.report(j.about(failure(0), 0))))
 	}
-	slices.SortFunc(flood, func(a, b records.Offer) int { return a.Envelope.ID().Compare(b.Envelope.ID()) })
+	slices.SortFunc(flood, func(a, b records.WithChains) int { return a.Envelope.ID().Compare(b.Envelope.ID()) })
 	w.add(s, append(flood[1:], j.offer)...)
 	writeLowest := s.Begin(t, flood[0])
 	w.add(s, j.archived()...)

@@ -21,11 +21,11 @@ import (
 var unarchived = records.Scope{}
 
 // tally returns the tally of a job with one shard.
-func (j *theJob) tally(count *gridv1.ShardTally) records.Offer {
+func (j *theJob) tally(count *gridv1.ShardTally) records.WithChains {
 	return j.tallyBy(j.coordinator, count)
 }
 
-func (j *theJob) tallyBy(signer *identity.Identity, shards ...*gridv1.ShardTally) records.Offer {
+func (j *theJob) tallyBy(signer *identity.Identity, shards ...*gridv1.ShardTally) records.WithChains {
 	o, err := records.SignTally(&gridv1.Tally{Job: j.id[:], Archived: j.manifest.Created.Unix(), Shards: shards}, signer)
 	j.must(err)
 	return o
@@ -39,13 +39,15 @@ func (w *world) must(err error) {
 }
 
 // counted returns the tally of the reports in a store.
-func (j *theJob) counted(s *records.Store) records.Offer {
+func (j *theJob) counted(s *records.Store) records.WithChains {
 	count, err := s.CountReports(j.shard(0), func(*ledger.Ledger) {})
 	j.must(err)
 	return j.tally(count)
 }
 
-func (j *theJob) archived() []records.Offer { return []records.Offer{j.offer, j.seal(), j.tally(nil)} }
+func (j *theJob) archived() []records.WithChains {
+	return []records.WithChains{j.offer, j.seal(), j.tally(nil)}
+}
 
 func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 	w := newWorld(t)
@@ -92,7 +94,7 @@ func TestInvalidTalliesAreRefused(t *testing.T) {
 	w := newWorld(t)
 	s, running, sealed := w.store(), w.job(), w.job()
 	w.add(s, running.offer, sealed.offer, sealed.seal())
-	for name, offers := range map[string][]records.Offer{
+	for name, offers := range map[string][]records.WithChains{
 		"a running job":   {running.tally(nil)},
 		"a forged end":    {running.tally(nil), running.cancelBy(w.rival)},
 		"an unknown job":  {w.job().tally(nil)},
@@ -113,7 +115,7 @@ func TestLateReportsAreNoticedUntilTheyAreCounted(t *testing.T) {
 	first, second, late := j.offered(j.report()), j.offered(j.report(by(w.agents[1]))), j.offered(j.report())
 	w.add(keeper, j.offer, first, second, j.seal())
 	w.add(worker, j.offer, first, j.seal())
-	step := func(name string, mismatched int, o records.Offer) {
+	step := func(name string, mismatched int, o records.WithChains) {
 		w.add(worker, o)
 		if shards, err := worker.Mismatches(); err != nil || len(shards) != mismatched {
 			t.Errorf("after %s: %v, %v", name, shards, err)
@@ -134,7 +136,7 @@ func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
 	o.Wall = func() time.Time { return now }
 	s, j := w.open(o), w.job()
 	retry := w.job(func(m *manifest.Manifest) { *m = *m.RerunOf(j.id, []uint64{1}) })
-	w.add(s, slices.Concat(j.archived(), retry.archived(), []records.Offer{j.offered(j.report())})...)
+	w.add(s, slices.Concat(j.archived(), retry.archived(), []records.WithChains{j.offered(j.report())})...)
 	if list := []jobs.JobID{j.id, {1}}; len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(59*time.Minute)))) != 0 ||
 		len(testenv.Must(s.Query().WithDeletableBlobs(list, now.Add(61*time.Minute)))) != 1 {
 		t.Error("expected the blobs to stay for an hour")
@@ -211,7 +213,7 @@ func TestCursorMissesNoArchivedRecord(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		r := n.readable()
 		var cursor []byte
-		step := func(name string, add []records.Offer, want ...records.Offer) {
+		step := func(name string, add []records.WithChains, want ...records.WithChains) {
 			n.add(r.s, add...)
 			cursor = r.expectListed(name, n.submitter, nil, &gridv1.Listing{Cursor: cursor}, want...)
 		}
@@ -219,7 +221,7 @@ func TestCursorMissesNoArchivedRecord(t *testing.T) {
 		n.add(r.s, r.j.seal())
 		step("sealed and archived", r.j.archived(), r.j.offer, r.j.seal())
 		step("no news", nil)
-		step("cancelled later", []records.Offer{r.j.cancel()}, r.j.offer, r.j.cancel(), r.j.seal())
+		step("cancelled later", []records.WithChains{r.j.cancel()}, r.j.offer, r.j.cancel(), r.j.seal())
 		if own, other := r.pulled(n.submitter, r.j.reports(0)), r.pulled(n.rival, r.j.reports(0)); own != 1 || other != 0 {
 			t.Errorf("the submitter got %d reports, and a colleague %d", own, other)
 		}
@@ -249,13 +251,13 @@ func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
 			}
 		}
 		p.a = n.open(o)
-		var offers []records.Offer
+		var offers []records.WithChains
 		var last *theJob
 		for i := range records.ArchivePage + 50 {
 			last = n.job(func(m *manifest.Manifest) { m.Expires = m.Expires.Add(time.Duration(i/100) * 25 * time.Minute) })
 			offers = append(offers, last.archived()...)
 		}
-		step := func(want int, offers ...records.Offer) {
+		step := func(want int, offers ...records.WithChains) {
 			t.Helper()
 			n.add(p.b, offers...)
 			changes = 0

@@ -95,8 +95,8 @@ func (a *authors) hasChain(e record.Envelope, chain [][]byte) bool {
 	})
 }
 
-func (a *authors) withChains(r Record) Offer {
-	o := Offer{Record: r}
+func (a *authors) withChains(r Record) WithChains {
+	o := WithChains{Record: r}
 	for _, sig := range r.Envelope.Signatures {
 		if who, ok := a.get(sig.Signer()); ok {
 			o.Chains = append(o.Chains, who.chain)
@@ -106,9 +106,9 @@ func (a *authors) withChains(r Record) Offer {
 }
 
 // withChainsOnce returns a withChains that leaves out the chains it has added before. They are larger than most records.
-func (a *authors) withChainsOnce() func(Record) Offer {
+func (a *authors) withChainsOnce() func(Record) WithChains {
 	sent := map[string]bool{} // leaf certificates
-	return func(r Record) Offer {
+	return func(r Record) WithChains {
 		o := a.withChains(r)
 		o.Chains = slices.DeleteFunc(o.Chains, func(chain [][]byte) bool { return sent[string(chain[0])] })
 		for _, chain := range o.Chains {

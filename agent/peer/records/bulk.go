@@ -82,7 +82,7 @@ func sendOrder(k stored.Key) int {
 
 // eachBatch reads records and hands them on in batches, which count against the owner's limit. A record that was forgotten
 // meanwhile is left out. It sorts keys.
-func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []stored.Key, offer func(Record) Offer, send func([]*gridv1.Record) error) error {
+func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []stored.Key, offer func(Record) WithChains, send func([]*gridv1.Record) error) error {
 	slices.SortFunc(keys, func(a, b stored.Key) int {
 		return cmp.Or(bytes.Compare(a[:32], b[:32]), cmp.Compare(sendOrder(a), sendOrder(b)), bytes.Compare(a[:], b[:]))
 	})
@@ -96,7 +96,7 @@ func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []stored.Key, 
 			return err
 		}
 		if r != nil {
-			p := OfferToProto(offer(Record(*r)))
+			p := RecordToProto(offer(Record(*r)))
 			batch, size = append(batch, p), size+proto.Size(p)
 		}
 		hasNext := i+1 < len(keys)

@@ -9,7 +9,7 @@ import (
 	"idlegrid/jobs/record"
 )
 
-func (j *theJob) control(by *identity.Identity, sequence uint64, held bool) records.Offer {
+func (j *theJob) control(by *identity.Identity, sequence uint64, held bool) records.WithChains {
 	c := record.Control{Job: j.id, Sequence: sequence, Held: held, Priority: int32(sequence % 100)}
 	return j.signed(record.TypeControl, c.Encode(), by)
 }

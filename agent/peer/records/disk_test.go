@@ -27,7 +27,7 @@ type shown struct {
 	common, reports []jobs.Digest
 	digests         [2]jobs.Digest
 	units           []ledger.Unit
-	offers          []records.Offer
+	offers          []records.WithChains
 }
 
 func (j *theJob) shown(s *records.Store) shown {
@@ -73,7 +73,7 @@ func TestAcknowledgedIsOnDisk(t *testing.T) {
 	s := w.open(o)
 	j := w.job()
 	out := jobs.DigestOf([]byte("outcome"))
-	steps := [][]records.Offer{
+	steps := [][]records.WithChains{
 		{j.offer},
 		{j.offered(j.report()), j.offered(j.report(j.about(failure(3), 0)))},
 		{j.offered(j.report(j.about(failure(3), 1), by(w.agents[1])))},

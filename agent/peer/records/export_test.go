@@ -77,7 +77,7 @@ func (s *Store) used(of jobs.JobID, selects func(account) bool) (used uint64, ac
 const MaxLater = maxLater
 
 // KeepAsLater writes a record into a file as a version keeps it that does not know its type.
-func KeepAsLater(t *testing.T, path string, job jobs.JobID, o Offer) {
+func KeepAsLater(t *testing.T, path string, job jobs.JobID, o WithChains) {
 	t.Helper()
 	db, err := dbfile.Open(dbfile.Options{Path: path, Buckets: stored.Buckets})
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Store) Seen() int {
 }
 
 // Begin is the first half of Add, as of a call that is overtaken by another; end is the rest.
-func (s *Store) Begin(t *testing.T, o Offer) (end func() error) {
+func (s *Store) Begin(t *testing.T, o WithChains) (end func() error) {
 	t.Helper()
 	a, err := s.admitOne(o, o.Envelope.ID())
 	if err != nil {

@@ -15,17 +15,17 @@ import (
 )
 
 // sampleOffers are small records as they travel; decoders look at no signature and no certificate.
-func sampleOffers() []records.Offer {
+func sampleOffers() []records.WithChains {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	manifest := records.Offer{
+	manifest := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeManifest, []byte("m"), key)},
 		Chains: [][][]byte{{[]byte("leaf"), []byte("issuing")}, {}},
 	}
-	report := records.Offer{Record: records.Record{
+	report := records.WithChains{Record: records.Record{
 		Envelope: record.Sign(record.TypeReport, []byte("r"), key),
 		Receipts: []record.Envelope{record.Sign(record.TypeReceipt, []byte("1"), key), record.Sign(record.TypeReceipt, []byte("2"), key)},
 	}}
-	return []records.Offer{manifest, report}
+	return []records.WithChains{manifest, report}
 }
 
 func encoded(t testing.TB, m proto.Message) []byte {
@@ -37,9 +37,9 @@ func encoded(t testing.TB, m proto.Message) []byte {
 	return b
 }
 
-func FuzzOffersFromProto(f *testing.F) {
+func FuzzRecordsFromProto(f *testing.F) {
 	for _, o := range sampleOffers() {
-		p := records.OfferToProto(o)
+		p := records.RecordToProto(o)
 		f.Add(encoded(f, &gridv1.PushRequest{Records: []*gridv1.Record{p, p}}))
 	}
 	f.Add([]byte{0x0a, 0})
@@ -48,7 +48,7 @@ func FuzzOffersFromProto(f *testing.F) {
 		if proto.Unmarshal(b, &p) != nil {
 			return
 		}
-		offers, err := records.OffersFromProto(p.GetRecords())
+		offers, err := records.RecordsFromProto(p.GetRecords())
 		if err != nil {
 			if offers != nil || jobs.KindOf(err) != jobs.Invalid {
 				t.Fatalf("%+v with %v", offers, err)
@@ -57,9 +57,9 @@ func FuzzOffersFromProto(f *testing.F) {
 		}
 		var list []*gridv1.Record
 		for _, o := range offers {
-			list = append(list, records.OfferToProto(o))
+			list = append(list, records.RecordToProto(o))
 		}
-		if again, err := records.OffersFromProto(list); err != nil || !reflect.DeepEqual(again, offers) {
+		if again, err := records.RecordsFromProto(list); err != nil || !reflect.DeepEqual(again, offers) {
 			t.Fatalf("%+v, then %+v: %v", offers, again, err)
 		}
 	})
@@ -91,7 +91,7 @@ func FuzzScopeFromProto(f *testing.F) {
 func FuzzDecodeStored(f *testing.F) {
 	for _, o := range sampleOffers() {
 		o.Chains = nil
-		b := encoded(f, records.OfferToProto(o))
+		b := encoded(f, records.RecordToProto(o))
 		f.Add(b)
 		f.Add(b[:len(b)/2])
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // timeToAdd adds a record, checks that it is in the file, and returns how long that took.
-func (w *world) timeToAdd(s *records.Store, o records.Offer) time.Duration {
+func (w *world) timeToAdd(s *records.Store, o records.WithChains) time.Duration {
 	began := time.Now()
 	w.add(s, o)
 	if _, err := s.Get(o.Envelope.ID()); err != nil {
@@ -30,7 +30,7 @@ func TestReportsAreCommittedInGroups(t *testing.T) {
 		s, short := w.open(o), w.job()
 		j, reports, _ := w.jobWithReports(seconds * perSecond)
 		w.add(s, j.offer)
-		urgent := map[int]records.Offer{100: short.offer, 101: short.offered(short.report()), 102: short.offered(short.report()), 103: short.cancel()}
+		urgent := map[int]records.WithChains{100: short.offer, 101: short.offered(short.report()), 102: short.offered(short.report()), 103: short.cancel()}
 		var workers sync.WaitGroup
 		for i, r := range reports {
 			workers.Go(func() {

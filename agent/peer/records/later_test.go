@@ -21,7 +21,7 @@ import (
 const typeLater = "application/vnd.idlegrid.later.v9"
 
 // later returns what a later version says of a job: the job, then what only that version reads.
-func (j *theJob) later(text string, by *identity.Identity) records.Offer {
+func (j *theJob) later(text string, by *identity.Identity) records.WithChains {
 	c := record.Cancel{Job: j.id}
 	payload := protowire.AppendString(protowire.AppendTag(c.Encode(), 15, protowire.BytesType), text)
 	return j.signed(typeLater, payload, by)
@@ -45,7 +45,7 @@ func TestI22UnknownTypesSurvive(t *testing.T) {
 		t.Error("it is another after a restart")
 	}
 	young := w.store()
-	var all []records.Offer
+	var all []records.WithChains
 	for _, id := range testenv.Must(old.Query().IDs(records.Scope{})) {
 		offer, err := old.Get(id)
 		if err != nil {
@@ -142,7 +142,7 @@ func TestP11UnknownTypesAreBounded(t *testing.T) {
 	w.add(s, j.offer)
 	before := heap()
 	for size, n := range map[int]int{1: records.Spare, records.MaxLater - 64: 200} {
-		var flood []records.Offer
+		var flood []records.WithChains
 		for i := range n {
 			flood = append(flood, j.later(fmt.Sprintf("%0*d", size, i), w.agents[0]))
 		}

@@ -18,17 +18,17 @@ import (
 )
 
 // drawRecords draws what may be said of a job by failing and disagreeing agents and its submitter.
-func drawRecords(t *rapid.T, j *theJob) []records.Offer {
+func drawRecords(t *rapid.T, j *theJob) []records.WithChains {
 	outcome := func(t *rapid.T) jobs.Digest {
 		return jobs.DigestOf([]byte(rapid.SampledFrom([]string{"a", "a", "b"}).Draw(t, "outcome")))
 	}
-	one := rapid.Custom(func(t *rapid.T) records.Offer {
+	one := rapid.Custom(func(t *rapid.T) records.WithChains {
 		unit := rapid.Uint64Range(0, j.manifest.Units-1).Draw(t, "unit")
 		switch rapid.IntRange(0, 9).Draw(t, "kind") {
 		case 0:
 			return j.ruling(rapid.Uint64Range(0, 2).Draw(t, "sequence"), record.RuledUnit{Unit: unit, Outcome: outcome(t)})
 		case 1:
-			return rapid.SampledFrom([]func() records.Offer{j.cancel, j.cancelByOperator, j.seal, j.again, j.again, j.again}).Draw(t, "end")()
+			return rapid.SampledFrom([]func() records.WithChains{j.cancel, j.cancelByOperator, j.seal, j.again, j.again, j.again}).Draw(t, "end")()
 		}
 		u := failure(unit)
 		if rapid.IntRange(0, 2).Draw(t, "success") > 0 {
@@ -42,10 +42,10 @@ func drawRecords(t *rapid.T, j *theJob) []records.Offer {
 }
 
 // again is the manifest.
-func (j *theJob) again() records.Offer { return j.offer }
+func (j *theJob) again() records.WithChains { return j.offer }
 
 // tell offers the records in some order, in parts, some twice, and those again that were refused for now.
-func tell(t *rapid.T, j *theJob, s *records.Store, all []records.Offer, label string) {
+func tell(t *rapid.T, j *theJob, s *records.Store, all []records.WithChains, label string) {
 	rest := append(rapid.Permutation(all).Draw(t, label), rapid.SampledFrom(all).Draw(t, label+" twice"))
 	for round := 0; len(rest) > 0; round++ {
 		if round > 3*len(all) {

@@ -33,10 +33,10 @@ func (r *readable) tryListing(id *identity.Identity, scope *gridv1.Scope, l *gri
 	return ids, cursor, err
 }
 
-func (r *readable) expectListed(subject string, id *identity.Identity, scope *gridv1.Scope, l *gridv1.Listing, want ...records.Offer) []byte {
+func (r *readable) expectListed(subject string, id *identity.Identity, scope *gridv1.Scope, l *gridv1.Listing, want ...records.WithChains) []byte {
 	r.t.Helper()
 	got, cursor, err := r.tryListing(id, scope, l)
-	if err != nil || !slices.EqualFunc(got, want, func(id jobs.Digest, o records.Offer) bool { return id == o.Envelope.ID() }) {
+	if err != nil || !slices.EqualFunc(got, want, func(id jobs.Digest, o records.WithChains) bool { return id == o.Envelope.ID() }) {
 		r.t.Errorf("%s: listed %v, %v; expected %d records", subject, got, err, len(want))
 	}
 	return cursor
@@ -59,20 +59,20 @@ func TestListingSelectsJobs(t *testing.T) {
 		expiring := add("plot", func(m *manifest.Manifest) { m.Expires = m.Created.Add(time.Minute) })
 		first, second := add("sum", plain), add("sum", plain)
 		n.add(r.s, fit.seal(), retry.cancel())
-		family := []records.Offer{fit.offer, fit.seal(), retry.offer, retry.cancel(), check.offer}
+		family := []records.WithChains{fit.offer, fit.seal(), retry.offer, retry.cancel(), check.offer}
 		for name, test := range map[string]struct {
 			filter *gridv1.JobFilter
-			want   []records.Offer
+			want   []records.WithChains
 		}{
 			"no job":                  {&gridv1.JobFilter{}, nil},
 			"the newest of a name":    {records.NameFilter("fit"), family},
 			"a retry's name":          {records.NameFilter("fit-retry"), family},
 			"a family":                {&gridv1.JobFilter{Families: [][]byte{fit.id[:]}}, family},
-			"manifests":               {&gridv1.JobFilter{Families: [][]byte{fit.id[:]}, ManifestsOnly: true}, []records.Offer{fit.offer, retry.offer, check.offer}},
-			"a prefix and a name":     {records.NameFilter("sum", older.id.String()[:7]), []records.Offer{older.offer, second.offer}},
+			"manifests":               {&gridv1.JobFilter{Families: [][]byte{fit.id[:]}, ManifestsOnly: true}, []records.WithChains{fit.offer, retry.offer, check.offer}},
+			"a prefix and a name":     {records.NameFilter("sum", older.id.String()[:7]), []records.WithChains{older.offer, second.offer}},
 			"too short a prefix":      {records.NameFilter(older.id.String()[:5], "", "\xff\xff\xff\xff\xff\xff"), nil},
-			"the newest expires soon": {records.NameFilter("plot"), []records.Offer{lasting.offer, expiring.offer}},
-			"recent jobs and names":   {&gridv1.JobFilter{Recent: 2}, []records.Offer{lasting.offer, expiring.offer, first.offer, second.offer}},
+			"the newest expires soon": {records.NameFilter("plot"), []records.WithChains{lasting.offer, expiring.offer}},
+			"recent jobs and names":   {&gridv1.JobFilter{Recent: 2}, []records.WithChains{lasting.offer, expiring.offer, first.offer, second.offer}},
 			"a colleague's name":      {records.NameFilter(r.foreign.manifest.Name, r.foreign.id.String()), nil},
 			"a colleague's family":    {&gridv1.JobFilter{Families: [][]byte{r.foreign.id[:]}}, nil},
 		} {

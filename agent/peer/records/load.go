@@ -22,7 +22,7 @@ type storedJob struct {
 	isArchived bool
 	statements []accepted
 	reports    []storedReport
-	unverified []Offer // stored by a release that did not know their type
+	unverified []WithChains // stored by a release that did not know their type
 }
 
 // storedReport describes a report without its content, because a job's reports may not fit into memory together.
@@ -67,7 +67,7 @@ func (j *storedJob) addEntry(db *dbfile.DB, e stored.Entry) error {
 	case err == nil && a.key == e.Key:
 		j.add(a)
 	case e.Key.Kind() == stored.KindLater && !errors.Is(err, ErrDamaged):
-		j.unverified = append(j.unverified, Offer{Record: Record(e.Record)})
+		j.unverified = append(j.unverified, WithChains{Record: Record(e.Record)})
 	default:
 		return err
 	}
@@ -129,7 +129,7 @@ func (s *jobSet) installLocked(from *storedJob) (displaced []stored.Key, err err
 type repairs struct {
 	orphans    []jobs.JobID // have no manifest
 	displaced  []stored.Key
-	unverified []Offer
+	unverified []WithChains
 }
 
 // load reads jobs from the file, in place of their copies in memory. If they cannot be read, they stay as they were.

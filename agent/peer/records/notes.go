@@ -33,7 +33,7 @@ type Note struct {
 	Holders []jobs.AgentID // of its parts by their receipts
 
 	id    jobs.Digest
-	offer Offer
+	offer WithChains
 	size  int // of all of it, encoded
 }
 
@@ -43,7 +43,7 @@ func NewNote(c *record.Checkpoint, receipts []record.Envelope, key ed25519.Priva
 		return nil, err
 	}
 	r := Record{Envelope: record.Sign(record.TypeCheckpoint, c.Encode(), key), Receipts: receipts[:min(len(receipts), maxReceipts)]}
-	return noteOf(Offer{Record: r, Chains: [][][]byte{chain}})
+	return noteOf(WithChains{Record: r, Chains: [][][]byte{chain}})
 }
 
 // ReadNote reads the note of a checkpoint that came with an RPC, without looking at signatures.
@@ -58,7 +58,7 @@ func ReadNote(p *gridv1.Record) (*Note, error) {
 	return noteOf(o)
 }
 
-func noteOf(o Offer) (*Note, error) {
+func noteOf(o WithChains) (*Note, error) {
 	if o.Envelope.Type != record.TypeCheckpoint || len(o.Envelope.Signatures) != 1 {
 		return nil, jobs.Errorf(jobs.Invalid, "%.80q with %d signatures, expected a checkpoint with one", o.Envelope.Type, len(o.Envelope.Signatures))
 	}

@@ -73,7 +73,7 @@ func FuzzReadNote(f *testing.F) {
 	f.Add(encoded(f, noteOf(f, jobs.JobID{1}, 1, 2).ToProto()))
 	f.Add([]byte{})
 	for _, o := range sampleOffers() {
-		f.Add(encoded(f, records.OfferToProto(o)))
+		f.Add(encoded(f, records.RecordToProto(o)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var p gridv1.Record

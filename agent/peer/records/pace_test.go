@@ -32,11 +32,11 @@ func (w *world) limited() (*records.Store, *blobs.Throttle) {
 }
 
 // jobWithReports returns a job, a report for each of its units, and how long those take at the lowest limit.
-func (w *world) jobWithReports(units uint64) (j *theJob, reports []records.Offer, takes time.Duration) {
+func (w *world) jobWithReports(units uint64) (j *theJob, reports []records.WithChains, takes time.Duration) {
 	j = w.job(func(m *manifest.Manifest) { m.Units, m.Bundle = units, 1 })
 	for unit := range units {
 		reports = append(reports, j.offered(j.report(j.about(success(unit), 0))))
-		takes += time.Duration(proto.Size(records.OfferToProto(reports[unit]))) * time.Second / lowestLimit
+		takes += time.Duration(proto.Size(records.RecordToProto(reports[unit]))) * time.Second / lowestLimit
 	}
 	return j, reports, takes
 }

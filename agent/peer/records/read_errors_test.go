@@ -101,7 +101,7 @@ func TestReadErrorsReachTheCallerAndReviveNoJob(t *testing.T) {
 		served, other, ctx := &readable{network: n, s: s, to: n.serve("10.0.0.9", n.agents[3], records.NewService(s))}, n.pair(), t.Context()
 		n.add(other.b, j.offer)
 		conn := n.dial(n.agents[0], served.to)
-		add := func(offers ...records.Offer) error {
+		add := func(offers ...records.WithChains) error {
 			_, refused, err := s.Add(ctx, offers, true)
 			if len(refused) > 0 {
 				t.Errorf("refused: %v", refused)
@@ -197,7 +197,7 @@ func TestAManifestRevivesNoJobAfterAWrongClock(t *testing.T) {
 	s, j := w.store(), w.job()
 	w.add(s, j.offer, j.cancel())
 	failEachRead(t, "Add", s, func() error {
-		return cmp.Or(errorOf(s.Sweep(j.manifest.Expires.Add(time.Hour))), errorOf(s.Add(t.Context(), []records.Offer{j.offer}, false)))
+		return cmp.Or(errorOf(s.Sweep(j.manifest.Expires.Add(time.Hour))), errorOf(s.Add(t.Context(), []records.WithChains{j.offer}, false)))
 	}, func() {
 		if s.IsRunnable(j.id) {
 			t.Error("the job is runnable")
@@ -209,7 +209,7 @@ func TestAnIntactRecordThatCannotBeDecodedIsNoDamage(t *testing.T) {
 	w := newWorld(t)
 	o, unknown := w.options(), w.signed(record.TypeManifest, []byte("another format"), w.submitter)
 	s, k := w.open(o), stored.ManifestKey(jobs.JobID(unknown.Envelope.ID()))
-	w.must(s.UpdateBucket(stored.BucketRecords, func(b *bbolt.Bucket) error { return b.Put(k[:], encoded(t, records.OfferToProto(unknown))) }))
+	w.must(s.UpdateBucket(stored.BucketRecords, func(b *bbolt.Bucket) error { return b.Put(k[:], encoded(t, records.RecordToProto(unknown))) }))
 	w.must(s.Close())
 	if _, err := records.Open(o); errors.Is(err, records.ErrDamaged) || !strings.Contains(jobs.HintOf(err), "release") {
 		t.Errorf("opened with %v", err)

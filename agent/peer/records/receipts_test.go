@@ -30,7 +30,7 @@ func TestReceiptsOfThoseWhoLeft(t *testing.T) {
 		}
 		kept := func(when string, want bool) {
 			t.Helper()
-			kept, refused, err := s.Add(t.Context(), []records.Offer{j.offered(j.report())}, false)
+			kept, refused, err := s.Add(t.Context(), []records.WithChains{j.offered(j.report())}, false)
 			if err != nil || (len(kept) == 1) != want || len(refused) > 0 && refused[0].Final {
 				t.Errorf("%s: kept %v, refused %v, %v", when, kept, refused, err)
 			}
@@ -140,7 +140,7 @@ func TestP11ReceiptsThatNobodyLooksAt(t *testing.T) {
 	}
 	another := w.job()
 	nothing := running.bare(running.report(running.about(failure(0), 0), func(r *record.Report) { r.Pack = jobs.Blob{} }))
-	for name, o := range map[string]records.Offer{
+	for name, o := range map[string]records.WithChains{
 		"a manifest": another.offer, "a ruling": running.ruling(1, record.RuledUnit{}), "a seal": running.seal(),
 		"a later version's": running.later("x", w.agents[0]), "a report without a pack": nothing,
 		"a report of a sealed job": over.bare(over.report()),

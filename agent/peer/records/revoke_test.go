@@ -191,7 +191,7 @@ func TestP6RevokedHolder(t *testing.T) {
 	}
 	o := j.bare(j.report())
 	o.Receipts = []record.Envelope{j.receipt(w.agents[1], j.report().Pack), j.receipt(w.agents[2], j.report().Pack)}
-	if _, refused, err := s.Add(t.Context(), []records.Offer{o}, false); err != nil || len(refused) != 1 || refused[0].Final {
+	if _, refused, err := s.Add(t.Context(), []records.WithChains{o}, false); err != nil || len(refused) != 1 || refused[0].Final {
 		t.Errorf("with a receipt of its: %v, %v", refused, err)
 	}
 }

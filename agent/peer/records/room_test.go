@@ -25,7 +25,7 @@ func TestP4FloodsAreForgottenAlike(t *testing.T) {
 		honest := j.offered(j.report(j.about(success(7), 0), by(p.agents[1])))
 		outcomes := []jobs.Digest{jobs.DigestOf([]byte("outcome")), jobs.DigestOf([]byte("another"))}
 		for i, s := range []*records.Store{p.a, p.b} {
-			flood := []records.Offer{j.offer, honest}
+			flood := []records.WithChains{j.offer, honest}
 			for k := range records.Spare + 2*20 {
 				unit := uint64(k % 20)
 				told := j.bare(j.report(j.about(failure(unit/uint64(i+1)), uint32(k/20)), func(r *record.Report) { r.Pack = jobs.Blob{} }))
@@ -81,14 +81,14 @@ func TestJournalIsNotDisplaced(t *testing.T) {
 	s := w.store()
 	j := w.job(func(m *manifest.Manifest) { m.Units, m.Bundle, m.Retries = 1, 1, 0 })
 	w.add(s, j.offer)
-	var said []records.Offer
+	var said []records.WithChains
 	for range records.Spare + 2 {
 		said = append(said, j.bare(j.report(by(w.agents[3]))))
 	}
 	w.add(s, said...)
 	before := testenv.Must(s.Query().Digest(j.reports(0)))
 	for range 20 {
-		_, refused, err := s.Add(t.Context(), []records.Offer{j.bare(j.report(by(w.agents[3])))}, false)
+		_, refused, err := s.Add(t.Context(), []records.WithChains{j.bare(j.report(by(w.agents[3])))}, false)
 		if err != nil || len(refused) != 1 {
 			t.Fatalf("refused %v, %v", refused, err)
 		}
@@ -104,7 +104,7 @@ func TestBoundHoldsAfterACrash(t *testing.T) {
 	o := w.options()
 	s := w.open(o)
 	j := w.job()
-	flood := []records.Offer{j.offer}
+	flood := []records.WithChains{j.offer}
 	for i := range records.SpareLater {
 		flood = append(flood, j.later(fmt.Sprint(i), w.agents[0]))
 	}

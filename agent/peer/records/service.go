@@ -76,7 +76,7 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 	if err != nil {
 		return nil, err
 	}
-	offers, err := OffersFromProto(req.GetRecords())
+	offers, err := RecordsFromProto(req.GetRecords())
 	if err != nil {
 		return nil, err
 	}

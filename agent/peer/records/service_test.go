@@ -88,9 +88,9 @@ func TestWhoMayRead(t *testing.T) {
 }
 
 // pushedBy offers a record as somebody and returns what became of it.
-func (r *readable) pushedBy(id *identity.Identity, o records.Offer) (*gridv1.PushReply, error) {
+func (r *readable) pushedBy(id *identity.Identity, o records.WithChains) (*gridv1.PushReply, error) {
 	return gridv1.NewRecordsClient(r.dial(id, r.to)).Push(r.t.Context(), &gridv1.PushRequest{
-		Records: []*gridv1.Record{records.OfferToProto(o)}, Fresh: true,
+		Records: []*gridv1.Record{records.RecordToProto(o)}, Fresh: true,
 	})
 }
 
@@ -100,13 +100,13 @@ func TestP10WhoMayPush(t *testing.T) {
 		r := n.readable()
 		j := r.j
 		ruled := record.RuledUnit{Outcome: jobs.DigestOf([]byte("outcome"))}
-		by := func(id *identity.Identity, o records.Offer) records.Offer {
+		by := func(id *identity.Identity, o records.WithChains) records.WithChains {
 			return n.signed(o.Envelope.Type, o.Envelope.Payload, id)
 		}
 		for _, c := range []struct {
 			name  string
 			id    *identity.Identity
-			offer records.Offer
+			offer records.WithChains
 			want  string // denied as a whole, refused for good, or kept
 		}{
 			{"a submitter, a manifest", n.submitter, n.job().offer, "denied"},
@@ -229,7 +229,7 @@ func TestMalformedAnswers(t *testing.T) {
 		}
 		tell("a malformed ID", jobs.Invalid, j.id[:], []byte("short"))
 		tell("a malformed record", jobs.Invalid, j.id[:], make([]byte, 32))
-		bad.pull.Records = []*gridv1.Record{records.OfferToProto(forge(n.job().offer, n.submitter.Key))}
+		bad.pull.Records = []*gridv1.Record{records.RecordToProto(forge(n.job().offer, n.submitter.Key))}
 		if _, err := s.Sync(t.Context(), conn, records.Scope{}, records.Both); err != nil || testenv.Must(s.Query().Digest(records.Scope{})) != before {
 			t.Errorf("a forged record: %v", err)
 		}

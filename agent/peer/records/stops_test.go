@@ -16,12 +16,12 @@ import (
 func TestOnlyTheSubmitterAndOperatorsStopUnits(t *testing.T) {
 	w := newWorld(t)
 	j, options := w.job(), w.options()
-	stop := func(by *identity.Identity, units ...uint64) records.Offer {
+	stop := func(by *identity.Identity, units ...uint64) records.WithChains {
 		return j.signed(record.TypeStop, (&record.Stop{Job: j.id, Units: units}).Encode(), by)
 	}
 	s := w.open(options)
 	w.add(s, j.offer, stop(w.submitter, 1, 3), stop(w.operator, 0, 3))
-	bad := []records.Offer{stop(w.agents[0], 2), stop(w.grid.Role(peer.Submitter, "colleague"), 2), stop(w.submitter, 2, 1<<40)}
+	bad := []records.WithChains{stop(w.agents[0], 2), stop(w.grid.Role(peer.Submitter, "colleague"), 2), stop(w.submitter, 2, 1<<40)}
 	if _, refused, err := s.Add(t.Context(), bad, false); err != nil || len(refused) != len(bad) {
 		t.Errorf("refused %v, error %v", refused, err)
 	}
@@ -45,7 +45,7 @@ func TestStoppedUnitsDoNotHoldAJob(t *testing.T) {
 func TestReportOfAStoppedUnitNeedsAStopRecord(t *testing.T) {
 	w := newWorld(t)
 	j, s := w.job(), w.store()
-	stop := func(unit uint64) records.Offer {
+	stop := func(unit uint64) records.WithChains {
 		return j.signed(record.TypeStop, (&record.Stop{Job: j.id, Units: []uint64{unit}}).Encode(), w.submitter)
 	}
 	report := j.report(func(r *record.Report) {
@@ -53,7 +53,7 @@ func TestReportOfAStoppedUnitNeedsAStopRecord(t *testing.T) {
 	})
 	offer := j.signed(record.TypeReport, report.Encode(), w.agents[0])
 	w.add(s, j.offer, stop(2))
-	if kept, refused, err := s.Add(t.Context(), []records.Offer{offer}, false); err != nil || len(kept) > 0 || len(refused) != 1 || refused[0].Final {
+	if kept, refused, err := s.Add(t.Context(), []records.WithChains{offer}, false); err != nil || len(kept) > 0 || len(refused) != 1 || refused[0].Final {
 		t.Fatalf("kept %v, refused %v, error %v", kept, refused, err)
 	}
 	w.add(s, stop(3))

@@ -211,7 +211,7 @@ func (s *Store) addFrom(ctx context.Context, receive func() (*gridv1.PullReply, 
 		if len(reply.GetRecords()) == 0 || asked > 0 && got > asked {
 			return jobs.Errorf(jobs.Corrupt, "the answer to a pull does not end: %d records asked for (0: all), %d came", asked, got)
 		}
-		offers, err := OffersFromProto(reply.GetRecords())
+		offers, err := RecordsFromProto(reply.GetRecords())
 		if err != nil {
 			return err
 		}
@@ -227,10 +227,10 @@ func (s *Store) addFrom(ctx context.Context, receive func() (*gridv1.PullReply, 
 
 // Push offers records to a peer and returns what it refused; what is not refused is on disk there. With
 // fresh, which peers believe of the coordinator only, manifests are new to the grid.
-func Push(ctx context.Context, conn grpc.ClientConnInterface, offers []Offer, fresh bool) ([]Refusal, error) {
+func Push(ctx context.Context, conn grpc.ClientConnInterface, offers []WithChains, fresh bool) ([]Refusal, error) {
 	req := &gridv1.PushRequest{Fresh: fresh}
 	for _, o := range offers {
-		req.Records = append(req.Records, OfferToProto(o))
+		req.Records = append(req.Records, RecordToProto(o))
 	}
 	reply, err := gridv1.NewRecordsClient(conn).Push(ctx, req)
 	if err != nil {
@@ -276,12 +276,12 @@ func ScopeFromProto(p *gridv1.Scope) (Scope, error) {
 	return Scope{Shard: jobs.ShardID{Job: job, Shard: p.GetShard()}, Reports: true}, nil
 }
 
-// OfferToProto returns an offer as the protocol has it.
-func OfferToProto(o Offer) *gridv1.Record { return recordToProto(o.Record, o.Chains) }
+// RecordToProto returns an offer as the protocol has it.
+func RecordToProto(o WithChains) *gridv1.Record { return recordToProto(o.Record, o.Chains) }
 
-// OffersFromProto reads offers from an RPC; one malformed offer refuses all.
-func OffersFromProto(list []*gridv1.Record) ([]Offer, error) {
-	offers := make([]Offer, 0, len(list))
+// RecordsFromProto reads offers from an RPC; one malformed offer refuses all.
+func RecordsFromProto(list []*gridv1.Record) ([]WithChains, error) {
+	offers := make([]WithChains, 0, len(list))
 	for _, p := range list {
 		o, err := offerFromProto(p)
 		if err != nil {

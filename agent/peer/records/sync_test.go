@@ -43,7 +43,7 @@ func TestP5CancelBeforeItsManifest(t *testing.T) {
 		knows, late := n.store(), n.store()
 		j := n.job()
 		n.add(knows, j.offer, j.cancelByOperator(), j.seal())
-		kept, refused, err := late.Add(t.Context(), []records.Offer{j.cancelByOperator(), j.seal()}, false)
+		kept, refused, err := late.Add(t.Context(), []records.WithChains{j.cancelByOperator(), j.seal()}, false)
 		if err != nil || len(kept) > 0 || len(refused) != 2 || refused[0].Final || refused[1].Final {
 			t.Fatalf("kept %v, refused %v, %v", kept, refused, err)
 		}
@@ -241,7 +241,7 @@ func TestSyncOfThousands(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		p := n.pair()
 		j := p.job(func(m *manifest.Manifest) { m.Units, m.Bundle = 2100, 1 })
-		mine, theirs := []records.Offer{j.offer}, []records.Offer{j.offer}
+		mine, theirs := []records.WithChains{j.offer}, []records.WithChains{j.offer}
 		for u := range j.manifest.Units {
 			o := j.offered(j.report(j.about(success(u), 0)))
 			if u < 2010 {
@@ -330,7 +330,7 @@ func TestPullIsBounded(t *testing.T) {
 		a, b := n.store(), n.store()
 		j := n.job()
 		n.add(b, j.offer)
-		record := records.OfferToProto(j.offer)
+		record := records.RecordToProto(j.offer)
 		for host, reply := range map[string]*gridv1.PullReply{
 			"10.0.0.1": {Records: []*gridv1.Record{record}},
 			"10.0.0.2": {},

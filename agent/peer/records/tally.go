@@ -19,12 +19,12 @@ import (
 const TypeTally = "application/vnd.idlegrid.tally.v1"
 
 // SignTally returns a tally as an offer.
-func SignTally(t *gridv1.Tally, coordinator *identity.Identity) (Offer, error) {
+func SignTally(t *gridv1.Tally, coordinator *identity.Identity) (WithChains, error) {
 	payload, err := proto.Marshal(t)
 	if err != nil {
-		return Offer{}, err
+		return WithChains{}, err
 	}
-	return Offer{Record: Record{Envelope: record.Sign(TypeTally, payload, coordinator.Key)}, Chains: [][][]byte{coordinator.Chain}}, nil
+	return WithChains{Record: Record{Envelope: record.Sign(TypeTally, payload, coordinator.Key)}, Chains: [][][]byte{coordinator.Chain}}, nil
 }
 
 // Keepers returns the members that a tally or summary names as keepers.

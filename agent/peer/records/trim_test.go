@@ -60,10 +60,10 @@ func trimIdle(t *testing.T, s *records.Store) {
 }
 
 func TestLedgersOfEndedJobsAreDroppedAndRebuilt(t *testing.T) {
-	for name, end := range map[string]func(*theJob) records.Offer{"sealed": (*theJob).seal, "cancelled": (*theJob).cancel} {
+	for name, end := range map[string]func(*theJob) records.WithChains{"sealed": (*theJob).seal, "cancelled": (*theJob).cancel} {
 		w := newWorld(t)
 		j, trimmed, untouched := w.job(), w.store(), w.store()
-		add := func(offers ...records.Offer) {
+		add := func(offers ...records.WithChains) {
 			w.add(trimmed, offers...)
 			w.add(untouched, offers...)
 		}
@@ -90,7 +90,7 @@ func TestLedgersOfEndedJobsAreDroppedAndRebuilt(t *testing.T) {
 func TestEndedJobsTakeLittleMemory(t *testing.T) {
 	const count, maxBytesPerJob = 400, 3600
 	w := newWorld(t)
-	var offers []records.Offer
+	var offers []records.WithChains
 	for i := range count {
 		j := w.job(func(m *manifest.Manifest) { m.Name, m.Units, m.Bundle = fmt.Sprint("job", i), 1, 1 })
 		offers = append(offers, j.offer, j.offered(j.report()), j.seal())

@@ -123,14 +123,14 @@ func (s *Store) SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool)
 func (s *Store) OwnShards() []jobs.ShardID { return s.unarchived.shardsWithReports() }
 
 // Get returns a record with the chains of its signers, as it is offered to others. It finds the same records as Query.Has.
-func (s *Store) Get(id jobs.Digest) (Offer, error) {
+func (s *Store) Get(id jobs.Digest) (WithChains, error) {
 	k, err := s.Query().keyOf(id)
 	if err != nil {
-		return Offer{}, err
+		return WithChains{}, err
 	}
 	r, err := stored.Read(s.db, k)
 	if r == nil {
-		return Offer{}, cmp.Or(err, errNoRecord(id))
+		return WithChains{}, cmp.Or(err, errNoRecord(id))
 	}
 	return s.authors.withChains(Record(*r)), nil
 }

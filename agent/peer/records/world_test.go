@@ -80,7 +80,7 @@ type theJob struct {
 	*world
 	id       jobs.JobID
 	manifest *manifest.Manifest
-	offer    records.Offer
+	offer    records.WithChains
 }
 
 func (w *world) job(change ...func(*manifest.Manifest)) *theJob {
@@ -106,8 +106,8 @@ func (w *world) job(change ...func(*manifest.Manifest)) *theJob {
 }
 
 // signed returns a payload as an offer with its signers' chains.
-func (w *world) signed(typ string, payload []byte, first *identity.Identity, more ...*identity.Identity) records.Offer {
-	o := records.Offer{Record: records.Record{Envelope: record.Sign(typ, payload, first.Key)}, Chains: [][][]byte{first.Chain}}
+func (w *world) signed(typ string, payload []byte, first *identity.Identity, more ...*identity.Identity) records.WithChains {
+	o := records.WithChains{Record: records.Record{Envelope: record.Sign(typ, payload, first.Key)}, Chains: [][][]byte{first.Chain}}
 	for _, id := range more {
 		o.Envelope.Countersign(id.Key)
 		o.Chains = append(o.Chains, id.Chain)
@@ -152,14 +152,14 @@ func by(id *identity.Identity) func(*record.Report) {
 }
 
 // offered signs a report by its author and adds the receipts that it needs.
-func (j *theJob) offered(r *record.Report) records.Offer {
+func (j *theJob) offered(r *record.Report) records.WithChains {
 	o := j.bare(r)
 	o.Receipts = []record.Envelope{j.receipt(j.agents[1], r.Pack), j.receipt(j.agents[2], r.Pack)}
 	return o
 }
 
 // bare signs a report by its author, or by the first agent if that is nobody of this world.
-func (j *theJob) bare(r *record.Report) records.Offer {
+func (j *theJob) bare(r *record.Report) records.WithChains {
 	author := j.agents[0]
 	for _, id := range slices.Concat(j.agents, []*identity.Identity{j.submitter, j.rival, j.coordinator}) {
 		if id.ID() == r.Author {
@@ -174,21 +174,21 @@ func (j *theJob) receipt(holder *identity.Identity, pack jobs.Blob) record.Envel
 	return record.Sign(record.TypeReceipt, r.Encode(), holder.Key)
 }
 
-func (j *theJob) ruling(sequence uint64, units ...record.RuledUnit) records.Offer {
+func (j *theJob) ruling(sequence uint64, units ...record.RuledUnit) records.WithChains {
 	r := record.Ruling{Job: j.id, Sequence: sequence, Units: units}
 	return j.signed(record.TypeRuling, r.Encode(), j.submitter)
 }
 
-func (j *theJob) cancel() records.Offer { return j.cancelBy(j.submitter) }
+func (j *theJob) cancel() records.WithChains { return j.cancelBy(j.submitter) }
 
-func (j *theJob) cancelByOperator() records.Offer { return j.cancelBy(j.operator) }
+func (j *theJob) cancelByOperator() records.WithChains { return j.cancelBy(j.operator) }
 
-func (j *theJob) cancelBy(id *identity.Identity) records.Offer {
+func (j *theJob) cancelBy(id *identity.Identity) records.WithChains {
 	c := record.Cancel{Job: j.id}
 	return j.signed(record.TypeCancel, c.Encode(), id)
 }
 
-func (j *theJob) seal() records.Offer {
+func (j *theJob) seal() records.WithChains {
 	c := record.Seal{Job: j.id}
 	return j.signed(record.TypeSeal, c.Encode(), j.submitter)
 }
@@ -200,7 +200,7 @@ func (j *theJob) reports(n uint32) records.Scope {
 }
 
 // add offers records and fails unless all are kept, each named once.
-func (w *world) add(s *records.Store, offers ...records.Offer) {
+func (w *world) add(s *records.Store, offers ...records.WithChains) {
 	w.t.Helper()
 	kept, refused, err := s.Add(w.t.Context(), offers, false)
 	if err != nil || len(refused) > 0 {

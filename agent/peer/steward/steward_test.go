@@ -166,15 +166,15 @@ func (b *bench) wakings() int {
 	return n
 }
 
-func (b *bench) add(fresh bool, offers ...records.Offer) {
+func (b *bench) add(fresh bool, offers ...records.WithChains) {
 	b.t.Helper()
 	if _, refused, err := b.store.Add(b.t.Context(), offers, fresh); err != nil || len(refused) > 0 {
 		b.t.Fatalf("%v, %v", refused, err)
 	}
 }
 
-func (b *bench) offer(typ string, payload []byte, first *identity.Identity, more ...*identity.Identity) records.Offer {
-	o := records.Offer{Record: records.Record{Envelope: record.Sign(typ, payload, first.Key)}, Chains: [][][]byte{first.Chain}}
+func (b *bench) offer(typ string, payload []byte, first *identity.Identity, more ...*identity.Identity) records.WithChains {
+	o := records.WithChains{Record: records.Record{Envelope: record.Sign(typ, payload, first.Key)}, Chains: [][][]byte{first.Chain}}
 	for _, id := range more {
 		o.Envelope.Countersign(id.Key)
 		o.Chains = append(o.Chains, id.Chain)

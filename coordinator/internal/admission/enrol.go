@@ -15,7 +15,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -37,8 +37,8 @@ type Options struct {
 	Enrolled func(jobs.AgentID, *gridv1.MachineDetails) error
 	// TokensSince is when the list of used tokens began to be kept: none of before is taken. Zero: with the grid.
 	TokensSince time.Time
-	// Rollback voids the tokens from before a restored snapshot.
-	Rollback *rollback.Detector
+	// Restores voids the tokens from before a restored snapshot.
+	Restores *restores.Detector
 	// EarlierKeys returns the keys that joined before the register existed. It is called at most once in the life of a register.
 	EarlierKeys func() map[jobs.KeyID]*gridv1.KeyEntry
 	// Retire revokes the key of a caller that leaves the grid.
@@ -80,7 +80,7 @@ func New(o Options) (*Service, error) {
 	for _, j := range o.Store.RunnableJobs() {
 		s.jobsAtStart[j.ID] = true
 	}
-	o.Rollback.AddPart("tokens", rollback.Part{Restored: s.revokeAllTokens})
+	o.Restores.AddPart("tokens", restores.Part{Restored: s.revokeAllTokens})
 	return s, s.openRegister()
 }
 
@@ -94,13 +94,13 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
-	if !s.o.Rollback.Check(ctx, token.Minted) {
+	if !s.o.Restores.Check(ctx, token.Minted) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "this token is older than the coordinator's last start, and no agent has "+
-			"confirmed yet that the coordinator's list of used tokens is current"), "try again when an enrolled PC is on, or "+askForToken+"; "+rollback.UnconfirmedHint)
+			"confirmed yet that the coordinator's list of used tokens is current"), "try again when an enrolled PC is on, or "+askForToken+"; "+restores.UnconfirmedHint)
 	}
 	reply, err := s.enrol(ctx, token, req)
 	if err == nil {
-		s.o.Rollback.Record(ctx)
+		s.o.Restores.Record(ctx)
 	}
 	return reply, err
 }

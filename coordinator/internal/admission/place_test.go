@@ -16,7 +16,7 @@ import (
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -81,7 +81,7 @@ func newPlace(t *testing.T) *place {
 func (p *place) restart() {
 	p.t.Helper()
 	var err error
-	p.options.Rollback, err = rollback.New(rollback.Options{
+	p.options.Restores, err = restores.New(restores.Options{
 		Store: p.options.Store, Key: p.options.Identity().Key, Members: p.options.Members, Log: p.options.Log,
 		Exchange: func(context.Context, peer.Member, []byte) ([]byte, error) { return nil, nil },
 	})

@@ -105,12 +105,12 @@ func (s *Service) whyApproval(entry *gridv1.KeyEntry, who identity.Caller) strin
 }
 
 // trustsCertificate reports whether a certificate may stand in for a key's missing or incomplete entry. It may if the register
-// cannot know the key: it was certified before the register began, or in a period that a rollback has erased.
+// cannot know the key: it was certified before the register began, or in a period that a restore has erased.
 func (s *Service) trustsCertificate(who identity.Caller, hasEntry bool, certified time.Time) bool {
 	if s.o.Authority.Now().After(who.IssuerEnds) {
 		return false
 	}
-	return hasEntry || !certified.After(s.origin.Began) || !certified.After(s.o.Rollback.RestoredAt())
+	return hasEntry || !certified.After(s.origin.Began) || !certified.After(s.o.Restores.RestoredAt())
 }
 
 // grantMatches compares a certificate with the parts of an entry that are known.
@@ -123,7 +123,7 @@ func grantMatches(e *gridv1.KeyEntry, who identity.Caller) bool {
 // Lapsed reports whether a key needs approval because it has not renewed in time, as far as the register knows.
 func (s *Service) Lapsed(entry *gridv1.KeyEntry) bool { return s.lapsed(entry, time.Time{}) }
 
-// lapsed is Lapsed for a key that shows a certificate, which proves a renewal that a full disk or a rollback may have kept out
+// lapsed is Lapsed for a key that shows a certificate, which proves a renewal that a full disk or a restore may have kept out
 // of the register. Earlier releases did not record renewals, so an upgrade counts as one.
 func (s *Service) lapsed(e *gridv1.KeyEntry, certified time.Time) bool {
 	renewals := []time.Time{certified}

@@ -305,8 +305,8 @@ func (s *Service) admit(ctx context.Context, env record.Envelope, m *manifest.Ma
 	}
 	own := s.o.Identity()
 	env.Countersign(own.Key)
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{req.GetChain().GetCertificates(), own.Chain}}
-	_, refused, err := s.o.Store.Add(ctx, []records.Offer{offer}, false)
+	offer := records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{req.GetChain().GetCertificates(), own.Chain}}
+	_, refused, err := s.o.Store.Add(ctx, []records.WithChains{offer}, false)
 	if err == nil && len(refused) > 0 {
 		err = jobs.Errorf(jobs.Denied, "%s", refused[0].Reason)
 	}

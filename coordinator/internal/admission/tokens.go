@@ -74,7 +74,7 @@ func (s *Service) tokenState(b *bbolt.Bucket, t identity.Token) (*gridv1.TokenSt
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is older than the coordinator's disk, which was restored on %s: "+
 			"whether it was used is not known", wording.ZonedMinute(s.o.TokensSince)), askForToken)
 	}
-	if restored := s.o.Rollback.RestoredAt(); t.Minted.Before(restored) {
+	if restored := s.o.Restores.RestoredAt(); t.Minted.Before(restored) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is void, because the coordinator was found on %s to be restored from a "+
 			"snapshot: whether it was used or revoked is not known", wording.ZonedMinute(restored)), askForToken)
 	}
@@ -159,7 +159,7 @@ func (s *Service) RevokeToken(name string) (*gridv1.TokenState, error) {
 	})
 }
 
-// revokeAllTokens makes the list show that a rollback has voided its tokens.
+// revokeAllTokens makes the list show that a restore has voided its tokens.
 func (s *Service) revokeAllTokens() error {
 	return s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
 		for _, state := range allTokens(b) {

@@ -25,7 +25,7 @@ type round struct {
 
 // archive signs and stores the tallies of the jobs whose stewards agree.
 func (r round) archive(ctx context.Context, list []records.Job) error {
-	var offers []records.Offer
+	var offers []records.WithChains
 	for _, job := range list {
 		old, err := r.Store.Query().Tally(job.ID)
 		if err != nil {
@@ -52,7 +52,7 @@ func (r round) archive(ctx context.Context, list []records.Job) error {
 }
 
 // sendToKeepers gives a recount to the agents that clients ask. The others fetch it when they sync their archives.
-func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer records.Offer) {
+func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer records.WithChains) {
 	var keepers [][]byte
 	for _, shard := range tally.GetShards() {
 		keepers = append(keepers, shard.GetKeepers()...)
@@ -68,12 +68,12 @@ func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer rec
 	}
 }
 
-func (r round) send(ctx context.Context, to peer.Member, offer records.Offer) error {
+func (r round) send(ctx context.Context, to peer.Member, offer records.WithChains) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := r.Dial(to.Address, to.ID)
 	if err == nil {
-		_, err = records.Push(ctx, conn, []records.Offer{offer}, false)
+		_, err = records.Push(ctx, conn, []records.WithChains{offer}, false)
 	}
 	return err
 }

@@ -82,7 +82,7 @@ func (t *tally) addFrom(ctx context.Context, steward peer.Member) error {
 func (t *tally) Has(id jobs.Digest) bool { return t.counted[id] }
 
 // Add implements recordfetch.Sink. An invalid report is an error, so that its steward's answer does not count as complete.
-func (t *tally) Add(_ context.Context, offers []records.Offer, _ bool) (counted []jobs.Digest, _ []records.Refusal, _ error) {
+func (t *tally) Add(_ context.Context, offers []records.WithChains, _ bool) (counted []jobs.Digest, _ []records.Refusal, _ error) {
 	for _, offer := range offers {
 		if err := t.countReport(offer); err != nil {
 			return counted, nil, err
@@ -95,7 +95,7 @@ func (t *tally) Add(_ context.Context, offers []records.Offer, _ bool) (counted 
 }
 
 // countReport verifies the signature, so that a steward cannot put another machine into the log.
-func (t *tally) countReport(offer records.Offer) error {
+func (t *tally) countReport(offer records.WithChains) error {
 	id := offer.Envelope.ID()
 	if t.counted[id] || offer.Envelope.Type != record.TypeReport {
 		return nil

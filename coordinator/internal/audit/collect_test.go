@@ -49,7 +49,7 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 			t.Fatal(err)
 		}
 		env := record.Sign(record.TypeReport, c.report.Encode(), c.signer.Key)
-		if err := counts.countReport(records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{c.signer.Chain}}); (err == nil) != c.valid {
+		if err := counts.countReport(records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{c.signer.Chain}}); (err == nil) != c.valid {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/service"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/jobs"
 )
 
@@ -146,7 +146,7 @@ func unpack(dir *os.Root, e entry) error {
 	return dir.Chtimes(e.name, e.modified, e.modified) // The blob store and the audit log read these times.
 }
 
-// markRestored voids all tokens made so far, and leaves a marker for the rollback detector. Earlier releases ignore the marker,
+// markRestored voids all tokens made so far, and leaves a marker for the restore detector. Earlier releases ignore the marker,
 // but honour the time in grid.json.
 func markRestored(dir *os.Root) error {
 	at := time.Now().Truncate(time.Second).Add(time.Second)
@@ -159,7 +159,7 @@ func markRestored(dir *os.Root) error {
 	if err != nil && jobs.KindOf(err) != jobs.NotFound { // A coordinator without grid.json voids the tokens itself.
 		return err
 	}
-	return rollback.Mark(dir, at)
+	return restores.Mark(dir, at)
 }
 
 // moveIntoPlace moves the content of the staging folder up into the state folder. Files that are in the way go to a new folder,

@@ -68,7 +68,7 @@ func (g *grid) generateArchive(people, count int, period time.Duration) {
 	g.coordinator.stop()
 	self, store := g.openCoordinatorRecords()
 	store.DB().NoSync = true
-	var offers []records.Offer
+	var offers []records.WithChains
 	for i := range count {
 		created := time.Now().Add(period/time.Duration(count)*time.Duration(i) - period).Truncate(time.Second)
 		offers = append(offers, g.archivedJob(users[i%people], self, fmt.Sprint("job-", i), created, period+time.Hour)...)
@@ -86,7 +86,7 @@ func (g *grid) generateArchive(people, count int, period time.Duration) {
 }
 
 // archivedJob returns the records of a job on which eight PCs have worked.
-func (g *grid) archivedJob(user, coordinator *identity.Identity, name string, created time.Time, keep time.Duration) []records.Offer {
+func (g *grid) archivedJob(user, coordinator *identity.Identity, name string, created time.Time, keep time.Duration) []records.WithChains {
 	m := manifest.Manifest{
 		Name: name, Submitter: user.ID(), Runtime: manifest.RuntimeWasm, Program: jobs.Blob{Digest: jobs.DigestOf([]byte(name)), Size: 1},
 		Args: []string{strings.Repeat("x", 200)}, Units: 64, Bundle: 1, Quorum: 1, Memory: 64 << 20, Timeout: time.Hour, SuccessCodes: []uint32{0},
@@ -104,5 +104,5 @@ func (g *grid) archivedJob(user, coordinator *identity.Identity, name string, cr
 	if err := errors.Join(encodeErr, err); err != nil {
 		g.t.Fatal(err)
 	}
-	return []records.Offer{{Record: records.Record{Envelope: admitted}, Chains: chains}, {Record: records.Record{Envelope: seal}, Chains: chains[:1]}, tally}
+	return []records.WithChains{{Record: records.Record{Envelope: admitted}, Chains: chains}, {Record: records.Record{Envelope: seal}, Chains: chains[:1]}, tally}
 }

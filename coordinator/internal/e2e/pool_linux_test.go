@@ -195,13 +195,13 @@ func (s *stewards) admit() {
 	self, store := g.openCoordinatorRecords()
 	for i := range submitters {
 		by, _ := g.enrolled(identity.Grant{Role: peer.Submitter, Owner: fmt.Sprintf("submitter%d", i)})
-		var offers []records.Offer
+		var offers []records.WithChains
 		for j := range poolJobs / submitters {
 			env := admittedJob(g.t, fmt.Sprintf("job-%d", j), by.ID(), by.Key, self.Key)
 			if n := len(s.running); j < poolRuns/submitters {
 				s.running[jobs.JobID(env.ID())] = n
 			}
-			offers = append(offers, records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{by.Chain, self.Chain}})
+			offers = append(offers, records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{by.Chain, self.Chain}})
 		}
 		if _, refused, err := store.Add(g.ctx, offers, false); err != nil || len(refused) > 0 {
 			g.t.Fatal(err, refused)

@@ -39,7 +39,7 @@ type scribe struct {
 
 // said is a report with what belongs to it.
 type said struct {
-	offer  records.Offer
+	offer  records.WithChains
 	report *record.Report
 }
 
@@ -91,12 +91,12 @@ func (s *scribe) gather(from *daemon, job jobs.JobID) map[jobs.Digest]said {
 }
 
 // repeat writes a report of its own about each bundle of another's.
-func (s *scribe) repeat(o records.Offer, r *record.Report) {
+func (s *scribe) repeat(o records.WithChains, r *record.Report) {
 	for _, b := range r.Bundles {
 		s.number++
 		own := *r
 		own.Author, own.Counter, own.Bundles = s.id.ID(), s.number, []record.BundleReport{b}
-		offer := records.Offer{Chains: [][][]byte{s.id.Chain}, Record: records.Record{
+		offer := records.WithChains{Chains: [][][]byte{s.id.Chain}, Record: records.Record{
 			Envelope: record.Sign(record.TypeReport, own.Encode(), s.id.Key), Receipts: o.Receipts,
 		}}
 		s.unsaid = append(s.unsaid, said{offer, &own})
@@ -124,7 +124,7 @@ func (s *scribe) speak(ctx context.Context, to *daemon, id jobs.AgentID) {
 	}
 	for ctx.Err() == nil && len(s.unsaid) > 0 {
 		next := s.unsaid[0]
-		refused, err := records.Push(ctx, conn, []records.Offer{next.offer}, false)
+		refused, err := records.Push(ctx, conn, []records.WithChains{next.offer}, false)
 		switch {
 		case err == nil && len(refused) == 0:
 			s.kept[next.offer.Envelope.ID()] = true

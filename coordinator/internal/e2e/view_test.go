@@ -132,7 +132,7 @@ func (g *grid) reports(of *daemon, id jobs.JobID) map[jobs.Digest]*record.Report
 	return decoded(g.t, g.offers(of, jobs.ShardID{Job: id}))
 }
 
-func decoded(t testing.TB, offers []records.Offer) map[jobs.Digest]*record.Report {
+func decoded(t testing.TB, offers []records.WithChains) map[jobs.Digest]*record.Report {
 	t.Helper()
 	found := map[jobs.Digest]*record.Report{}
 	for _, o := range offers {
@@ -146,7 +146,7 @@ func decoded(t testing.TB, offers []records.Offer) map[jobs.Digest]*record.Repor
 }
 
 // offers returns those of any shard as they came.
-func (g *grid) offers(of *daemon, shard jobs.ShardID) (found []records.Offer) {
+func (g *grid) offers(of *daemon, shard jobs.ShardID) (found []records.WithChains) {
 	g.t.Helper()
 	// A timeout fails the test, and another test may be starting a hundred agents.
 	err := g.callWithin(time.Minute, of.addresses().Grid, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -164,7 +164,7 @@ func (g *grid) offers(of *daemon, shard jobs.ShardID) (found []records.Offer) {
 			if err != nil {
 				return err
 			}
-			offers, err := records.OffersFromProto(reply.GetRecords())
+			offers, err := records.RecordsFromProto(reply.GetRecords())
 			if err != nil {
 				return err
 			}

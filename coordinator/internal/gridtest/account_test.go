@@ -145,11 +145,11 @@ func churn(t *testing.T, g *gridtest.Grid, round int, all []*gridtest.Job) {
 
 	await(a) // its owner comes back, and stays
 	time.Sleep(30 * time.Second)
-	a.Offer(agent.Offer{})
+	a.SetAllotment(agent.Allotment{})
 	time.Sleep(20 * time.Second)
-	a.Offer(agent.Offer{GiveBack: true})
+	a.SetAllotment(agent.Allotment{GiveBack: true})
 	time.Sleep(time.Minute)
-	a.Offer(agent.Offer{Slots: gridtest.Slots})
+	a.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 
 	await(b) // shut down
 	time.Sleep(25 * time.Second)

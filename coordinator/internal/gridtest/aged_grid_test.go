@@ -66,7 +66,7 @@ func (l meteredLaptop) open(c *client.Client, name string) *client.Job {
 func (l meteredLaptop) addSealedJobs(count int) {
 	user, coordinator := l.User.Identity, l.Coordinator.Node().Identity()
 	m, _ := l.User.NewManifest(1)
-	var offers []records.Offer
+	var offers []records.WithChains
 	for i := range count {
 		m.Args = []string{fmt.Sprint(i)}
 		payload, err := m.Encode()
@@ -75,7 +75,7 @@ func (l meteredLaptop) addSealedJobs(count int) {
 		admitted.Countersign(coordinator.Key)
 		seal := record.Sign(record.TypeSeal, (&record.Seal{Job: jobs.JobID(admitted.ID())}).Encode(), user.Key)
 		for _, e := range []record.Envelope{admitted, seal} {
-			offers = append(offers, records.Offer{Record: records.Record{Envelope: e}, Chains: [][][]byte{user.Chain, coordinator.Chain}})
+			offers = append(offers, records.WithChains{Record: records.Record{Envelope: e}, Chains: [][][]byte{user.Chain, coordinator.Chain}})
 		}
 	}
 	for _, machine := range append(l.On(), l.Coordinator) {

@@ -127,7 +127,7 @@ func (w *work) on(c *chaos) []*gridtest.Machine {
 }
 
 // forged returns a report of an agent that lies about every unit. Two machines hold its pack.
-func (c *chaos) forged(w *work, holders ...*gridtest.Machine) records.Offer {
+func (c *chaos) forged(w *work, holders ...*gridtest.Machine) records.WithChains {
 	liar := c.Identity(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn})
 	var outcomes []record.UnitOutcome
 	r := &record.Report{Job: w.ID, Author: liar.ID(), Counter: 1, Runtime: "gridtest 1", Platform: "none"}
@@ -138,7 +138,7 @@ func (c *chaos) forged(w *work, holders ...*gridtest.Machine) records.Offer {
 	}
 	pack := record.EncodePack(outcomes)
 	r.Pack = jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}
-	offer := records.Offer{
+	offer := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeReport, r.Encode(), liar.Key)}, Chains: [][][]byte{liar.Chain},
 	}
 	for _, m := range holders {
@@ -159,7 +159,7 @@ func (c *chaos) rule(w *work) {
 		o := gridtest.Compute(w.Manifest.Program.Digest, unit)
 		r.Units = append(r.Units, record.RuledUnit{Unit: unit, Outcome: o.Digest()})
 	}
-	push(c.t, w.By, c.Agents[0], records.Offer{
+	push(c.t, w.By, c.Agents[0], records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeRuling, r.Encode(), w.By.Identity.Key)},
 		Chains: [][][]byte{w.By.Identity.Chain},
 	})

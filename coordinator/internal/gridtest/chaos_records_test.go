@@ -36,7 +36,7 @@ func (c *chaos) laterVersion() (end func(), lasts time.Duration, ok bool) {
 	payload = protowire.AppendString(protowire.AppendTag(payload, 15, protowire.BytesType), "for those who can read it")
 	said := record.Sign("application/vnd.idlegrid.later.v9", payload, w.By.Identity.Key)
 	for _, m := range stewards {
-		m.Give(records.Offer{Record: records.Record{Envelope: said}, Chains: [][][]byte{w.By.Identity.Chain}})
+		m.Give(records.WithChains{Record: records.Record{Envelope: said}, Chains: [][][]byte{w.By.Identity.Chain}})
 	}
 	c.said = append(c.said, said)
 	return func() {}, 0, true
@@ -69,7 +69,7 @@ func (c *chaos) checkSaid() {
 }
 
 // common returns what a machine has of the records that all peers keep.
-func (c *chaos) common(m *gridtest.Machine) (all []records.Offer) {
+func (c *chaos) common(m *gridtest.Machine) (all []records.WithChains) {
 	for _, id := range testenv.Must(m.Node().Store.Query().IDs(records.Scope{})) {
 		o, err := m.Node().Store.Get(id)
 		if err != nil {

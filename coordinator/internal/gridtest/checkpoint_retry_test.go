@@ -111,7 +111,7 @@ func TestLargerPCResumesATrialThatLackedMemory(t *testing.T) {
 		if first, _ := goesOn(g, j, 0, time.Minute); first.On == large {
 			large = g.Agents[0]
 		}
-		large.Offer(agent.Offer{Slots: 1, Memory: 8 * gibibyte})
+		large.SetAllotment(agent.Allotment{Slots: 1, Memory: 8 * gibibyte})
 		if second, _ := goesOn(g, j, 1, 15*time.Minute); second.On != large || second.From != 10*every {
 			t.Errorf("the runs are %+v", j.Runs(0))
 		}

@@ -178,7 +178,7 @@ func TestCheckpointsOfTheEvening(t *testing.T) {
 		author := running(t, j, 0).On
 		for _, m := range g.Agents {
 			if m != author {
-				m.Offer(agent.Offer{})
+				m.SetAllotment(agent.Allotment{})
 			}
 		}
 		time.Sleep(time.Minute)
@@ -193,7 +193,7 @@ func TestCheckpointsOfTheEvening(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, m := range g.On() {
-			m.Offer(agent.Offer{Slots: gridtest.Slots})
+			m.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		}
 		if next, _ := goesOn(g, j, 1, 3*time.Minute); reached < 11*time.Minute || reached-next.From > every {
 			t.Errorf("it came to %s, and goes on from %s", reached, next.From)
@@ -209,7 +209,7 @@ func waitingJob(g *gridtest.Grid) *gridtest.Job {
 	author := running(g.T, j, 0).On
 	for _, m := range g.Agents {
 		if m != author {
-			m.Offer(agent.Offer{})
+			m.SetAllotment(agent.Allotment{})
 		}
 	}
 	time.Sleep(time.Minute)
@@ -236,7 +236,7 @@ func TestCheckpointsOfANight(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for _, m := range g.On() {
-					m.Offer(agent.Offer{Slots: gridtest.Slots})
+					m.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 				}
 				if next, _ := goesOn(g, j, 1, 10*time.Minute); off < 3 || reached < 20*time.Minute || reached-next.From > every {
 					t.Errorf("after %d who kept it went off: it came to %s, and goes on from %s", off, reached, next.From)

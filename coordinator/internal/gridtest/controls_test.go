@@ -173,7 +173,7 @@ func TestSubmitterCannotReleaseAnOperatorsHold(t *testing.T) {
 		release := record.Control{Job: j.ID, Sequence: 1 << 62}
 		forceRelease := func() {
 			for _, m := range append(g.On(), g.Coordinator) {
-				m.Give(records.Offer{Record: records.Record{Envelope: record.Sign(record.TypeControl, release.Encode(), j.By.Identity.Key)}})
+				m.Give(records.WithChains{Record: records.Record{Envelope: record.Sign(record.TypeControl, release.Encode(), j.By.Identity.Key)}})
 			}
 		}
 		staysHeld := func(after string) {

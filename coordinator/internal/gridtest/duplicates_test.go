@@ -21,10 +21,12 @@ type keptUnit struct {
 	steward, first, second *gridtest.Machine
 }
 
-func ownerLeaves(pc *gridtest.Machine) { pc.Offer(agent.Offer{Slots: 1, KeepFrozen: 12 * time.Hour}) }
+func ownerLeaves(pc *gridtest.Machine) {
+	pc.SetAllotment(agent.Allotment{Slots: 1, KeepFrozen: 12 * time.Hour})
+}
 
 func ownerReturns(pc *gridtest.Machine) {
-	pc.Offer(agent.Offer{GiveBack: true, KeepFrozen: 12 * time.Hour})
+	pc.SetAllotment(agent.Allotment{GiveBack: true, KeepFrozen: 12 * time.Hour})
 }
 
 // keepUnit runs a unit for some time, and returns when it is kept frozen and its replacement has started.
@@ -67,7 +69,7 @@ func TestLunchBreakDoesNotStopASteadyRun(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		ownerLeaves(k.first)
 		time.Sleep(10 * time.Minute)
-		k.second.Offer(agent.Offer{}) // A short freeze does not make the run less steady.
+		k.second.SetAllotment(agent.Allotment{}) // A short freeze does not make the run less steady.
 		time.Sleep(20 * time.Second)
 		ownerLeaves(k.second)
 		time.Sleep(50 * time.Minute)
@@ -162,7 +164,7 @@ func TestFrozenReplacementDoesNotStopTheFurthestRun(t *testing.T) {
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {
 		k := keepUnit(g, 8*time.Minute, 4*time.Minute)
 		time.Sleep(time.Minute)
-		k.second.Offer(agent.Offer{}) // The unit freezes, but keeps its lease.
+		k.second.SetAllotment(agent.Allotment{}) // The unit freezes, but keeps its lease.
 		time.Sleep(5 * time.Minute)
 		ownerLeaves(k.first)
 		awaitAccepted(g, k.Job, 1, 5*time.Minute)

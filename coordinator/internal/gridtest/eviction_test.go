@@ -11,10 +11,10 @@ import (
 // An older unit and a younger, slightly smaller one run on a PC that then has memory for only one of them.
 func TestMemoryLimitEndsTheUnitThatLosesLeast(t *testing.T) {
 	const room = 100 << 20
-	frozen, running := agent.Offer{Memory: room}, agent.Offer{Slots: gridtest.Slots, Memory: room}
-	kept := agent.Offer{GiveBack: true, KeepFrozen: time.Hour, KeptMemory: room}
+	frozen, running := agent.Allotment{Memory: room}, agent.Allotment{Slots: gridtest.Slots, Memory: room}
+	kept := agent.Allotment{GiveBack: true, KeepFrozen: time.Hour, KeptMemory: room}
 	for name, c := range map[string]struct {
-		offer      agent.Offer
+		offer      agent.Allotment
 		olderSaves bool
 	}{
 		"kept":                      {kept, false},
@@ -34,7 +34,7 @@ func TestMemoryLimitEndsTheUnitThatLosesLeast(t *testing.T) {
 					return j
 				}
 				older, younger := start(60<<20, c.olderSaves), start(55<<20, false)
-				g.Agents[0].Offer(c.offer)
+				g.Agents[0].SetAllotment(c.offer)
 				time.Sleep(time.Minute)
 				if olderLives, youngerLives := older.Runs(0)[0].Running, younger.Runs(0)[0].Running; olderLives == c.olderSaves || youngerLives == olderLives {
 					g.T.Errorf("the older unit survives: %t, the younger one: %t", olderLives, youngerLives)

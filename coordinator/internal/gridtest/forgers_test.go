@@ -31,7 +31,7 @@ type forger struct {
 }
 
 // forge returns an offer of a report that the villain signs. Its pack is real, and honest agents keep it.
-func (f *forger) forge(change func(*record.Report)) records.Offer {
+func (f *forger) forge(change func(*record.Report)) records.WithChains {
 	f.g.T.Helper()
 	outcome := record.Outcome{Stdout: []byte("forged\n")}
 	pack := record.EncodePack([]record.UnitOutcome{{Unit: 1, Bytes: outcome.Encode()}})
@@ -41,7 +41,7 @@ func (f *forger) forge(change func(*record.Report)) records.Offer {
 		Bundles: []record.BundleReport{{Bundle: 1, Units: []record.UnitReport{{Unit: 1, Outcome: outcome.Digest()}}}},
 	}
 	change(r)
-	o := records.Offer{
+	o := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeReport, r.Encode(), f.v.Identity.Key)},
 		Chains: [][][]byte{f.v.Identity.Chain},
 	}
@@ -57,10 +57,10 @@ func (f *forger) forge(change func(*record.Report)) records.Offer {
 }
 
 // refusedByAll fails the test unless each agent refuses the offer, for good, with this reason.
-func (f *forger) refusedByAll(what, reason string, o records.Offer) {
+func (f *forger) refusedByAll(what, reason string, o records.WithChains) {
 	f.g.T.Helper()
 	for _, m := range f.g.On() {
-		refused, err := records.Push(f.g.T.Context(), f.v.Conn(m), []records.Offer{o}, true)
+		refused, err := records.Push(f.g.T.Context(), f.v.Conn(m), []records.WithChains{o}, true)
 		switch {
 		case err != nil:
 			if !strings.Contains(err.Error(), reason) {
@@ -104,7 +104,7 @@ func TestForgedReports(t *testing.T) {
 		stolen.Envelope = record.Sign(record.TypeReport, honest.Envelope.Payload, v.Identity.Key)
 		stolen.Chains = [][][]byte{v.Identity.Chain}
 		for _, m := range g.On() { // who has that report keeps it as its author signed it
-			refused, err := records.Push(g.T.Context(), v.Conn(m), []records.Offer{stolen}, false)
+			refused, err := records.Push(g.T.Context(), v.Conn(m), []records.WithChains{stolen}, false)
 			if err != nil {
 				t.Errorf("%s: %v", m.IP, err)
 			}
@@ -117,7 +117,7 @@ func TestForgedReports(t *testing.T) {
 		changed.Envelope.Payload = append(bytes.Clone(honest.Envelope.Payload), 0x78, 1)
 		f.refusedByAll("another's report, changed", "signature", changed)
 
-		if refused, err := records.Push(g.T.Context(), v.Conn(g.Agents[0]), []records.Offer{honest}, false); err != nil || len(refused) > 0 {
+		if refused, err := records.Push(g.T.Context(), v.Conn(g.Agents[0]), []records.WithChains{honest}, false); err != nil || len(refused) > 0 {
 			t.Errorf("an honest report carried by the villain: %v, refused %v", err, refused)
 		}
 		j.Await(3 * time.Minute)
@@ -132,7 +132,7 @@ func sameSignature(a, b record.Signature) bool {
 }
 
 // theirs returns a report that an agent made.
-func theirs(t *testing.T, g *gridtest.Grid, j *gridtest.Job) records.Offer {
+func theirs(t *testing.T, g *gridtest.Grid, j *gridtest.Job) records.WithChains {
 	t.Helper()
 	for id := range j.Acknowledged() {
 		for _, m := range g.On() {
@@ -142,7 +142,7 @@ func theirs(t *testing.T, g *gridtest.Grid, j *gridtest.Job) records.Offer {
 		}
 	}
 	t.Fatal("no agent has reported anything")
-	return records.Offer{}
+	return records.WithChains{}
 }
 
 // maxGrowth bounds what the attacks below may leave behind, or hold while they last, of all agents of the test
@@ -322,7 +322,7 @@ func TestP11FloodThatDiffers(t *testing.T) {
 		j.Await(10 * time.Minute)
 		const each = 300
 		for k, m := range append(g.On(), g.Coordinator) {
-			var told []records.Offer
+			var told []records.WithChains
 			for i := range each {
 				id := uint64(k*each + i)
 				r := &record.Report{
@@ -333,7 +333,7 @@ func TestP11FloodThatDiffers(t *testing.T) {
 				later := protowire.AppendVarint(protowire.AppendTag(c.Encode(), 15, protowire.VarintType), id)
 				for typ, payload := range map[string][]byte{record.TypeReport: r.Encode(), "application/vnd.idlegrid.later.v9": later} {
 					o := records.Record{Envelope: record.Sign(typ, payload, v.Identity.Key)}
-					told = append(told, records.Offer{Record: o, Chains: [][][]byte{v.Identity.Chain}})
+					told = append(told, records.WithChains{Record: o, Chains: [][][]byte{v.Identity.Chain}})
 				}
 			}
 			if refused, err := records.Push(g.T.Context(), v.Conn(m), told, false); err != nil || len(refused) >= each {

@@ -50,7 +50,7 @@ func TestResultsLargerThanThePool(t *testing.T) {
 		}
 
 		fetched := record.Fetched{Job: j.ID, Packs: slices.Collect(maps.Keys(packHolders(g, j)))}
-		push(t, j.By, g.Agents[0], records.Offer{
+		push(t, j.By, g.Agents[0], records.WithChains{
 			Record: records.Record{Envelope: record.Sign(record.TypeFetched, fetched.Encode(), j.By.Identity.Key)},
 			Chains: [][][]byte{j.By.Identity.Chain},
 		})

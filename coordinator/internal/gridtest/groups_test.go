@@ -276,7 +276,7 @@ func TestPreferredSubmitterGoesFirst(t *testing.T) {
 		g.Work(gridtest.Takes(time.Second))
 		other := g.Submit(10_000)
 		time.Sleep(time.Minute)
-		g.Agents[0].Offer(agent.Offer{Slots: 1, Prefers: func(_ jobs.KeyID, name string) bool { return name == "carol" }})
+		g.Agents[0].SetAllotment(agent.Allotment{Slots: 1, Prefers: func(_ jobs.KeyID, name string) bool { return name == "carol" }})
 		preferred := g.NewUser(peer.Submitter, "carol").Submit(600) // far more than her fair share
 		time.Sleep(20 * time.Second)
 		before := other.Accepted()

@@ -220,7 +220,7 @@ func (j *Job) Expect(got map[uint64]record.Outcome) {
 func (j *Job) Cancel() {
 	j.grid.T.Helper()
 	c := record.Cancel{Job: j.ID}
-	o := records.Offer{
+	o := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeCancel, c.Encode(), j.By.Identity.Key)},
 		Chains: [][][]byte{j.By.Identity.Chain},
 	}
@@ -230,9 +230,9 @@ func (j *Job) Cancel() {
 }
 
 // Give puts a record into the store of a machine that is on, as if it had come from a peer.
-func (m *Machine) Give(o records.Offer) {
+func (m *Machine) Give(o records.WithChains) {
 	m.grid.T.Helper()
-	_, refused, err := m.node.Store.Add(context.Background(), []records.Offer{o}, false)
+	_, refused, err := m.node.Store.Add(context.Background(), []records.WithChains{o}, false)
 	if err != nil || len(refused) > 0 {
 		m.grid.T.Fatalf("%s refuses a record: %v %v", m.IP, refused, err)
 	}

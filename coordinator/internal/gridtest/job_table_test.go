@@ -148,7 +148,7 @@ func TestResultsOutliveTheCertificates(t *testing.T) {
 func fillJobTable(g *gridtest.Grid, count int, keep time.Duration) {
 	user, coordinator := g.NewUser(peer.Submitter, "busy"), g.Coordinator.Node()
 	m, _ := user.NewManifest(1, func(m *manifest.Manifest) { m.Expires = m.Created.Add(keep) })
-	offers := make([]records.Offer, count)
+	offers := make([]records.WithChains, count)
 	for i := range offers {
 		m.Nonce++
 		payload, err := m.Encode()
@@ -157,7 +157,7 @@ func fillJobTable(g *gridtest.Grid, count int, keep time.Duration) {
 		}
 		env := record.Sign(record.TypeManifest, payload, user.Identity.Key)
 		env.Countersign(coordinator.Identity().Key)
-		offers[i] = records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{user.Identity.Chain, coordinator.Identity().Chain}}
+		offers[i] = records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{user.Identity.Chain, coordinator.Identity().Chain}}
 	}
 	if _, refused, err := coordinator.Store.Add(g.T.Context(), offers, false); err != nil || len(refused) > 0 {
 		g.T.Fatal(err, refused)

@@ -25,7 +25,7 @@ func TestLostKeptUnitsAreBookedAtAFixedHour(t *testing.T) {
 		g.Work(func(gridtest.Unit) gridtest.Result { return gridtest.Result{Takes: 5 * time.Hour, Memory: 60 << 20} })
 		j := g.Submit(1)
 		time.Sleep(30 * time.Minute)
-		pc.Offer(agent.Offer{GiveBack: true, KeepFrozen: time.Hour, KeptMemory: 1 << 20})
+		pc.SetAllotment(agent.Allotment{GiveBack: true, KeepFrozen: time.Hour, KeptMemory: 1 << 20})
 		time.Sleep(time.Until(eleven) - time.Second)
 		if lost, booked := j.Truth().Rest, g.Spent(g.User.Identity.ID()).CPU[ledger.LostCPU]; lost < 25*time.Minute || booked > 0 {
 			t.Errorf("before 11:00, %s are lost and %d µs are booked; want half an hour and nothing", lost, booked)

@@ -42,7 +42,7 @@ func addNativePCs(g *gridtest.Grid, count, cores int, memory uint64) {
 	g.AwaitPool(len(g.Agents))
 	time.Sleep(time.Second) // The agents' own first offers would replace ours.
 	for _, m := range g.Agents[len(g.Agents)-count:] {
-		m.Offer(agent.Offer{Slots: cores, Memory: memory})
+		m.SetAllotment(agent.Allotment{Slots: cores, Memory: memory})
 	}
 }
 
@@ -127,11 +127,11 @@ func TestLatePCStartsWithTheLearnedMemory(t *testing.T) {
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {
 		addNativePCs(g, 2, 4, 8*gibibyte)
 		late := g.Agents[1]
-		late.Offer(agent.Offer{})
+		late.SetAllotment(agent.Allotment{})
 		g.Work(needsMemory(time.Minute, func(uint64) uint64 { return 3 * gibibyte }))
 		j := g.Submit(20, defaultLimits)
 		time.Sleep(3 * time.Minute)
-		late.Offer(agent.Offer{Slots: 4, Memory: 7900 << 20})
+		late.SetAllotment(agent.Allotment{Slots: 4, Memory: 7900 << 20})
 		awaitAccepted(g, j, 20, 10*time.Minute)
 		if j.RanOn(late) == 0 || failedRunsOn(j, late) > 0 {
 			g.T.Errorf("%d of the late PC's %d runs were killed", failedRunsOn(j, late), j.RanOn(late))
@@ -193,7 +193,7 @@ func TestWaitingLargeUnitDoesNotBlockSmallOnes(t *testing.T) {
 		if j.Accepted() != 27 {
 			g.T.Fatalf("%d units are accepted, expected all but the long ones and the large one", j.Accepted())
 		}
-		j.Runs(0)[0].On.Offer(agent.Offer{GiveBack: true})
+		j.Runs(0)[0].On.SetAllotment(agent.Allotment{GiveBack: true})
 		g.Eventually(time.Minute, "the released unit starts on the other PC", func() bool { return len(j.Runs(0)) == 2 })
 	})
 }
@@ -299,13 +299,13 @@ func TestOwnerReturnsDuringAPause(t *testing.T) {
 		quick := g.Submit(1, defaultLimits)
 		g.Eventually(10*time.Second, "the quick job starts", func() bool { return len(quick.Runs(0)) > 0 })
 		pc := quick.Runs(0)[0].On
-		pc.Offer(agent.Offer{Memory: 4 * gibibyte})
+		pc.SetAllotment(agent.Allotment{Memory: 4 * gibibyte})
 		before := pc.Computed()
 		awaitAccepted(g, quick, 1, time.Minute)
 		if pc.Computed() != before {
 			g.T.Error("a unit ran while the owner was present")
 		}
-		pc.Offer(agent.Offer{Slots: 8, Memory: 7900 << 20})
+		pc.SetAllotment(agent.Allotment{Slots: 8, Memory: 7900 << 20})
 		awaitAccepted(g, long, 21, 6*time.Minute)
 		expectSingleRuns(g, long)
 	})

@@ -268,10 +268,10 @@ func (m *Machine) Quiet() bool {
 
 func (m *Machine) wall() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
 
-// Offer tells the agent what it may use, as the owner's side does.
-func (m *Machine) Offer(o agent.Offer) {
+// SetAllotment limits the agent's worker, as the owner's side does.
+func (m *Machine) SetAllotment(o agent.Allotment) {
 	m.grid.T.Helper()
-	m.grid.must(m.agent.Offer(o))
+	m.grid.must(m.agent.SetAllotment(o))
 }
 
 // Class returns the class that the machine enrolled with.

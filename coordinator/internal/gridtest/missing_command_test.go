@@ -30,12 +30,12 @@ func TestCommandIsMissingOnceEveryPCHasDeclined(t *testing.T) {
 		g.Work(gridtest.Takes(time.Hour))
 		g.Prepare(func(*executor.Program) error { return executor.ErrNoCommand })
 		inUse := g.Agents[4]
-		inUse.Offer(agent.Offer{})
+		inUse.SetAllotment(agent.Allotment{})
 		time.Sleep(15 * time.Minute)
 		j := g.Submit(1)
 		time.Sleep(30 * time.Second)
 		expectCommandMissing(g, j, "while a PC is in use", false)
-		inUse.Offer(agent.Offer{Slots: 2, Memory: 1 << 32})
+		inUse.SetAllotment(agent.Allotment{Slots: 2, Memory: 1 << 32})
 		time.Sleep(time.Minute)
 		for range 30 { // The agents try again every two minutes.
 			expectCommandMissing(g, j, "after all have declined", true)

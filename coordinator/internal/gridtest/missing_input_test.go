@@ -13,7 +13,7 @@ import (
 func TestUnreachableInputSparesRunningUnits(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		for _, m := range g.Agents {
-			m.Offer(agent.Offer{})
+			m.SetAllotment(agent.Allotment{})
 		}
 		others := append(g.On(), g.Coordinator)
 		g.Work(gridtest.Takes(12 * time.Minute))
@@ -21,10 +21,10 @@ func TestUnreachableInputSparesRunningUnits(t *testing.T) {
 		g.OwnersAway = true
 		pc := g.Add(peer.Office)
 		pc.Start()
-		pc.Offer(agent.Offer{Slots: 1})
+		pc.SetAllotment(agent.Allotment{Slots: 1})
 		g.Eventually(5*time.Minute, "a unit runs", func() bool { return g.Running() == 1 })
 		g.Partition([]*gridtest.Machine{pc}, others)
-		pc.Offer(agent.Offer{Slots: 2})
+		pc.SetAllotment(agent.Allotment{Slots: 2})
 		g.Eventually(10*time.Minute, "a download fails", func() bool { return pc.Logged("cannot run a unit") > 0 })
 		g.Heal()
 		j.Await(time.Hour)

@@ -46,7 +46,7 @@ func TestLargeUnitIsNotStarved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 1, func(g *gridtest.Grid) {
 				allowNative(g, func() error { return nil })
-				g.Agents[0].Offer(agent.Offer{Slots: gridtest.Slots, Memory: memory})
+				g.Agents[0].SetAllotment(agent.Allotment{Slots: gridtest.Slots, Memory: memory})
 				var staggered, crowded atomic.Bool
 				g.Work(func(u gridtest.Unit) gridtest.Result {
 					for _, other := range g.InHand(u.On) {

@@ -102,11 +102,11 @@ func (s *scenario) advance(g *gridtest.Grid, to time.Duration) {
 		if !m.On() {
 			m.Start()
 		}
-		offer := agent.Offer{GiveBack: state == pcGivesBack, KeepFrozen: 12 * time.Hour}
+		offer := agent.Allotment{GiveBack: state == pcGivesBack, KeepFrozen: 12 * time.Hour}
 		if state == pcFree {
 			offer.Slots = gridtest.Slots
 		}
-		m.Offer(offer)
+		m.SetAllotment(offer)
 	}
 }
 

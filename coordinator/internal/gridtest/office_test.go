@@ -56,7 +56,7 @@ func TestOfficeOwnerVisits(t *testing.T) {
 	testenv.Slow(t)
 	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
 		for _, server := range g.Agents[:2] {
-			server.Offer(agent.Offer{})
+			server.SetAllotment(agent.Allotment{})
 		}
 		g.Work(gridtest.Takes(30 * time.Minute))
 		j := g.Submit(1, defaultSettings)

@@ -20,12 +20,12 @@ func TestP9OwnerComesAndGoes(t *testing.T) {
 		j := g.Submit(1, saved, withoutCopies)
 		time.Sleep(90 * time.Second)
 		on := running(t, j, 0).On
-		on.Offer(agent.Offer{})
+		on.SetAllotment(agent.Allotment{})
 		time.Sleep(stays)
 		if runs := j.Runs(0); len(runs) != 1 || !runs[0].Running {
 			t.Fatalf("while the owner was there it ran so: %+v", runs)
 		}
-		on.Offer(agent.Offer{Slots: gridtest.Slots})
+		on.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		j.Await(20 * time.Minute)
 		j.Complete()
 		j.Each(1, 1)
@@ -43,7 +43,7 @@ func TestP9OneSlotLeft(t *testing.T) {
 		j := g.Submit(4, saved)
 		time.Sleep(time.Minute)
 		on := running(t, j, 0).On
-		on.Offer(agent.Offer{Slots: 1})
+		on.SetAllotment(agent.Allotment{Slots: 1})
 		time.Sleep(takes + 30*time.Second)
 		ended, begun := 0, 0
 		for unit := range j.Manifest.Units {
@@ -53,7 +53,7 @@ func TestP9OneSlotLeft(t *testing.T) {
 		if ended != 1 || begun != 2 {
 			t.Errorf("%d units ended and %d began, expected 1 and 2", ended, begun)
 		}
-		on.Offer(agent.Offer{Slots: gridtest.Slots})
+		on.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		j.Await(40 * time.Minute)
 		j.Complete()
 		j.Each(1, 1)
@@ -69,9 +69,9 @@ func TestP3GivenBack(t *testing.T) {
 		j := g.Submit(1, saved, withoutCopies)
 		time.Sleep(5*time.Minute + 30*time.Second)
 		on := running(t, j, 0).On
-		on.Offer(agent.Offer{})
+		on.SetAllotment(agent.Allotment{})
 		time.Sleep(10 * time.Minute)
-		on.Offer(agent.Offer{GiveBack: true})
+		on.SetAllotment(agent.Allotment{GiveBack: true})
 		next, took := goesOn(g, j, 1, time.Minute)
 		first := j.Runs(0)[0]
 		t.Logf("it goes on after %s, %s of work are lost", took, first.Reached-next.From)
@@ -93,7 +93,7 @@ func TestGivenBackAtOnce(t *testing.T) {
 		j := g.Submit(400, func(m *manifest.Manifest) { m.Bundle = 5 })
 		time.Sleep(21500 * time.Millisecond)
 		on := g.Agents[0]
-		on.Offer(agent.Offer{GiveBack: true})
+		on.SetAllotment(agent.Allotment{GiveBack: true})
 		time.Sleep(5 * time.Second)
 		if n := len(g.InHand(on)); n > 0 {
 			t.Errorf("%d units still run", n)
@@ -114,7 +114,7 @@ func TestMemoryOfLargeUnits(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(3 * time.Second))
 		on := g.Agents[0]
-		offer := func(mib uint64) { on.Offer(agent.Offer{Slots: gridtest.Slots, Memory: mib << 20}) }
+		offer := func(mib uint64) { on.SetAllotment(agent.Allotment{Slots: gridtest.Slots, Memory: mib << 20}) }
 		offer(100)
 		large := g.Submit(6, func(m *manifest.Manifest) { m.Memory = 128 << 20 })
 		small := g.Submit(20) // of 64 MiB
@@ -144,12 +144,12 @@ func TestMemoryShrinks(t *testing.T) {
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
 		on := g.Agents[0]
-		g.Agents[1].Offer(agent.Offer{})
+		g.Agents[1].SetAllotment(agent.Allotment{})
 		j := g.Submit(gridtest.Slots, saved)
 		g.Eventually(time.Minute, "all run on one", func() bool { return len(g.InHand(on)) == gridtest.Slots })
 		time.Sleep(5 * time.Minute)
-		g.Agents[1].Offer(agent.Offer{Slots: gridtest.Slots})
-		on.Offer(agent.Offer{Slots: gridtest.Slots, Memory: (gridtest.Slots-1)*j.Manifest.Memory + 1})
+		g.Agents[1].SetAllotment(agent.Allotment{Slots: gridtest.Slots})
+		on.SetAllotment(agent.Allotment{Slots: gridtest.Slots, Memory: (gridtest.Slots-1)*j.Manifest.Memory + 1})
 		took := g.Eventually(time.Minute, "one runs elsewhere", func() bool { return len(g.InHand(g.Agents[1])) == 1 })
 		here, there := g.InHand(on), g.InHand(g.Agents[1])[0]
 		if took > 15*time.Second || len(here) != gridtest.Slots-1 || there.From < 4*time.Minute {
@@ -169,20 +169,20 @@ func TestRefusedHere(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		on := running(t, j, 0).On
 		refuse := func(*manifest.Manifest) error { return errors.New("the owner refuses alice") }
-		on.Offer(agent.Offer{Slots: gridtest.Slots, Takes: refuse})
+		on.SetAllotment(agent.Allotment{Slots: gridtest.Slots, Takes: refuse})
 		next, _ := goesOn(g, j, 1, time.Minute)
 		if next.On == on {
 			t.Error("it goes on where it is refused")
 		}
 		expectIdle(t, on, "job "+j.Manifest.Name+" is refused here: the owner refuses alice")
-		next.On.Offer(agent.Offer{Takes: refuse})
+		next.On.SetAllotment(agent.Allotment{Takes: refuse})
 		k := g.Submit(1, saved)
 		time.Sleep(5 * time.Minute)
 		if runs := k.Runs(0); len(runs) > 0 {
 			t.Errorf("it was run where it is refused: %+v", runs)
 		}
 		for _, m := range g.Agents {
-			m.Offer(agent.Offer{Slots: gridtest.Slots})
+			m.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		}
 		j.Await(20 * time.Minute)
 		k.Await(20 * time.Minute)

@@ -300,7 +300,7 @@ func TestOutsideNoPaths(t *testing.T) {
 		if err = errors.Join(err, cerr); err != nil {
 			t.Fatal(err)
 		}
-		if _, err = records.Push(context.Background(), conn, []records.Offer{manifest}, false); err == nil {
+		if _, err = records.Push(context.Background(), conn, []records.WithChains{manifest}, false); err == nil {
 			t.Fatal("a full disk took a record")
 		}
 		all["the coordinator brings a record and"] = err.Error()
@@ -357,7 +357,7 @@ func TestOutsideNothingFrozen(t *testing.T) {
 		pc.Start()
 		g.AwaitPool(3)
 		for _, m := range g.Agents[:2] {
-			m.Offer(agent.Offer{}) // all work is for the PC
+			m.SetAllotment(agent.Allotment{}) // all work is for the PC
 		}
 		g.Eventually(time.Hour, "the PC offers cores", func() bool { return coresOf(t, pc, g.Agents[0]) > 0 })
 		offered := time.Now()

@@ -120,9 +120,9 @@ func TestLongRunSurvivesAShortVisitOfItsOwner(t *testing.T) {
 		j := g.Submit(8, defaultLimits)
 		time.Sleep(2 * time.Minute)
 		pc := j.Runs(7)[0].On
-		pc.Offer(agent.Offer{})
+		pc.SetAllotment(agent.Allotment{})
 		g.Eventually(3*time.Minute, "the frozen run gets a copy", func() bool { return len(j.Runs(7)) == 2 })
-		pc.Offer(agent.Offer{Slots: 8})
+		pc.SetAllotment(agent.Allotment{Slots: 8})
 		if awaitAccepted(g, j, 8, 2*time.Hour); countResults(j, "long") != 1 {
 			t.Errorf("the copy has outlived its reason: %+v", j.Runs(7))
 		}

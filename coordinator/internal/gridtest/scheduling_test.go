@@ -193,7 +193,7 @@ func TestWhy(t *testing.T) {
 		"other_job":  {func(g *gridtest.Grid) { g.Submit(100) }, plain},
 		"memory": {func(g *gridtest.Grid) {
 			for _, m := range g.Agents {
-				m.Offer(agent.Offer{Slots: 64, Memory: 1 << 20})
+				m.SetAllotment(agent.Allotment{Slots: 64, Memory: 1 << 20})
 			}
 		}, plain},
 	} {

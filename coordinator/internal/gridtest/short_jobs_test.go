@@ -52,8 +52,8 @@ func timeUsed(all ...*gridtest.Job) (used time.Duration) {
 func TestDisplacedUnitMovesToAnIdleAgent(t *testing.T) {
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		const load = 5 * time.Second
-		g.Agents[0].Offer(agent.Offer{Slots: 1})
-		g.Agents[1].Offer(agent.Offer{})
+		g.Agents[0].SetAllotment(agent.Allotment{Slots: 1})
+		g.Agents[1].SetAllotment(agent.Allotment{})
 		g.Work(gridtest.Takes(time.Minute))
 		g.Submit(1).Await(2 * time.Minute)
 		loadsIn(g, load)
@@ -62,9 +62,9 @@ func TestDisplacedUnitMovesToAnIdleAgent(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		second := g.NewUser(peer.Submitter, "bob").Submit(1)
 		time.Sleep(time.Second)
-		g.Agents[0].Offer(agent.Offer{Slots: 1}) // Any event makes the agent ask again, if it asked before the steward was ready.
+		g.Agents[0].SetAllotment(agent.Allotment{Slots: 1}) // Any event makes the agent ask again, if it asked before the steward was ready.
 		time.Sleep(time.Second)
-		g.Agents[1].Offer(agent.Offer{Slots: 1})
+		g.Agents[1].SetAllotment(agent.Allotment{Slots: 1})
 		took := g.Eventually(time.Minute, "both units run", func() bool { return g.Running() == 2 })
 		if t.Logf("figure: both units run after %s", took); took > load+2*time.Second {
 			t.Error("a unit waited beside an idle agent")
@@ -81,7 +81,7 @@ func TestSimultaneousJobsSpreadOverIdleAgents(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		for _, m := range g.Agents {
-			m.Offer(agent.Offer{Slots: 1})
+			m.SetAllotment(agent.Allotment{Slots: 1})
 		}
 		g.Work(gridtest.Takes(30 * time.Second))
 		loadsIn(g, 300*time.Millisecond)
@@ -105,8 +105,8 @@ func TestSimultaneousJobsSpreadOverIdleAgents(t *testing.T) {
 // An agent leases its next unit just before the running one should end, but that one takes much longer.
 func TestUnitBehindAnOverdueRunMovesToAnIdleAgent(t *testing.T) {
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
-		g.Agents[0].Offer(agent.Offer{Slots: 1})
-		g.Agents[1].Offer(agent.Offer{})
+		g.Agents[0].SetAllotment(agent.Allotment{Slots: 1})
+		g.Agents[1].SetAllotment(agent.Allotment{})
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if u.Number == 1 {
 				return gridtest.Takes(time.Minute)(u)
@@ -115,7 +115,7 @@ func TestUnitBehindAnOverdueRunMovesToAnIdleAgent(t *testing.T) {
 		})
 		j := g.Submit(3, withoutCopies)
 		time.Sleep(8 * time.Second)
-		g.Agents[1].Offer(agent.Offer{Slots: 1})
+		g.Agents[1].SetAllotment(agent.Allotment{Slots: 1})
 		took := g.Eventually(time.Minute, "the last unit runs", func() bool { return len(j.Runs(2)) > 0 })
 		if t.Logf("figure: the last unit runs after %s", took); took > 2*time.Second {
 			t.Error("a unit waited beside an idle agent")
@@ -191,7 +191,7 @@ func TestFairShareAgainstAStreamOfTinyJobs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 1, func(g *gridtest.Grid) {
-				g.Agents[0].Offer(agent.Offer{Slots: 1})
+				g.Agents[0].SetAllotment(agent.Allotment{Slots: 1})
 				g.Work(byProgram(test.unit, map[string]time.Duration{"bob": 2 * time.Second}))
 				large := g.NewUser(peer.Submitter, "bob").SubmitProgram([]byte("bob"), 2000)
 				var tiny []*gridtest.Job

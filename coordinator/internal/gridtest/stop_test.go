@@ -48,7 +48,7 @@ func TestStopOfALongUnitAmongTheDead(t *testing.T) {
 	gridtest.Long(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		for _, m := range g.Agents[1:] {
-			m.Offer(agent.Offer{})
+			m.SetAllotment(agent.Allotment{})
 		}
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			r := gridtest.Result{Takes: 300 * time.Millisecond, Outcome: gridtest.Compute(u.Program, u.Number), Saves: true}

@@ -90,7 +90,7 @@ func TestAgentReplacesManyDamagedFilesAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		listed, pc := g.User.AddFile(list), g.Agents[0]
-		pc.Offer(agent.Offer{})
+		pc.SetAllotment(agent.Allotment{})
 		j := g.Submit(1, func(m *manifest.Manifest) { m.Inputs = listed })
 		for _, in := range inputs {
 			file, err := pc.Node().Blobs.Path(in.Blob.Digest)
@@ -98,7 +98,7 @@ func TestAgentReplacesManyDamagedFilesAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		pc.Offer(agent.Offer{Slots: gridtest.Slots})
+		pc.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		j.Await(20 * time.Second)
 	})
 }

@@ -256,7 +256,7 @@ func TestVerifyComparesExitCodes(t *testing.T) {
 
 func TestVerifyWithTooFewPCs(t *testing.T) {
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
-		g.Agents[1].Offer(agent.Offer{Slots: gridtest.Slots, Memory: 1 << 20})
+		g.Agents[1].SetAllotment(agent.Allotment{Slots: gridtest.Slots, Memory: 1 << 20})
 		j := finished(g.Submit(5))
 		began := time.Now()
 		r := verified(g, j, userjob.VerifyOptions{}, verify.Incomplete)

@@ -19,22 +19,22 @@ import (
 )
 
 // word is what a person says of a job.
-func word(j *gridtest.Job, typ string, by *gridtest.User) records.Offer {
+func word(j *gridtest.Job, typ string, by *gridtest.User) records.WithChains {
 	c := record.Cancel{Job: j.ID} // a seal's payload is the same
-	return records.Offer{
+	return records.WithChains{
 		Record: records.Record{Envelope: record.Sign(typ, c.Encode(), by.Identity.Key)},
 		Chains: [][][]byte{by.Identity.Chain},
 	}
 }
 
 // push has a person say it to a machine, as gridctl does.
-func push(t *testing.T, by *gridtest.User, to *gridtest.Machine, o records.Offer) {
+func push(t *testing.T, by *gridtest.User, to *gridtest.Machine, o records.WithChains) {
 	t.Helper()
 	conn, err := by.Conn(to)
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused, err := records.Push(context.Background(), conn, []records.Offer{o}, false)
+	refused, err := records.Push(context.Background(), conn, []records.WithChains{o}, false)
 	if err != nil || len(refused) > 0 {
 		t.Fatalf("%s refuses: %v, %v", to.IP, refused, err)
 	}

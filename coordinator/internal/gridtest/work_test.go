@@ -244,9 +244,9 @@ func TestP8LongUnits(t *testing.T) {
 		g.Work(saves(100 * time.Hour))
 		work := []*gridtest.Job{g.Submit(4, saved), g.NewUser(peer.Submitter, "bob").Submit(4, saved)}
 		for range 12 {
-			g.Agents[0].Offer(agent.Offer{Slots: gridtest.Slots})
+			g.Agents[0].SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 			time.Sleep(30 * time.Minute)
-			g.Agents[0].Offer(agent.Offer{GiveBack: true})
+			g.Agents[0].SetAllotment(agent.Allotment{GiveBack: true})
 			time.Sleep(time.Minute)
 		}
 		var got [2]time.Duration

@@ -40,12 +40,12 @@ var bucketGroups = []byte("groups") // name → StoredGroup
 type Options struct {
 	Store    *records.Store
 	Machines func() []*gridv1.EnrolledMachine // the inventory
-	Rollback Rollback
+	Restores Restores
 	Log      *slog.Logger
 }
 
-// Rollback detects that the coordinator was restored from a snapshot. See rollback.Detector.
-type Rollback interface {
+// Restores detects that the coordinator was restored from a snapshot. See restores.Detector.
+type Restores interface {
 	Check(ctx context.Context, since time.Time) bool
 	Record(ctx context.Context)
 	RestoredAt() time.Time
@@ -112,7 +112,7 @@ func (s *Service) ByMachine() (map[jobs.AgentID][]string, error) {
 }
 
 func (s *Service) isSuspended(group *gridv1.StoredGroup) bool {
-	return time.Unix(0, group.GetConfirmed()).Before(s.o.Rollback.RestoredAt())
+	return time.Unix(0, group.GetConfirmed()).Before(s.o.Restores.RestoredAt())
 }
 
 func errSuspended(group *gridv1.StoredGroup) error {
@@ -123,7 +123,7 @@ func errSuspended(group *gridv1.StoredGroup) error {
 // checkUsable returns an error unless a submitter can rely on a group's machines. It asks some agents whether the coordinator was
 // restored.
 func (s *Service) checkUsable(ctx context.Context, group *gridv1.StoredGroup) error {
-	if !s.o.Rollback.Check(ctx, time.Unix(0, group.GetConfirmed())) {
+	if !s.o.Restores.Check(ctx, time.Unix(0, group.GetConfirmed())) {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "no agent has confirmed since the coordinator's start that group %s is up to date", group.GetName()),
 			"try again when an agent is online, or ask an operator to run: gridctl group add %s --confirm", group.GetName())
 	}

@@ -50,7 +50,7 @@ func newFixture(t *testing.T) *fixture {
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, store.Close()) })
-	f.Service = New(Options{Store: store, Machines: func() []*gridv1.EnrolledMachine { return f.machines }, Rollback: neverRestored{}, Log: log})
+	f.Service = New(Options{Store: store, Machines: func() []*gridv1.EnrolledMachine { return f.machines }, Restores: neverRestored{}, Log: log})
 	f.operator, f.alice, f.bob = f.enrol(peer.Operator, "it"), f.enrol(peer.Submitter, "alice"), f.enrol(peer.Submitter, "bob")
 	for _, host := range []string{"a", "b", "c"} {
 		id := f.enrol(peer.Agent, "").ID()

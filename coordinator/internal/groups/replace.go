@@ -12,7 +12,7 @@ import (
 )
 
 // Replace puts an enrolled machine in the place of another in all groups, and returns the names of those groups. After an error
-// nothing has changed. The caller checks that an operator asks for this, and records the change with the rollback detector.
+// nothing has changed. The caller checks that an operator asks for this, and records the change with the restore detector.
 func (s *Service) Replace(old, successor jobs.AgentID) (names []string, err error) {
 	keys, err := s.publicKeys([][]byte{successor[:]})
 	if err != nil {

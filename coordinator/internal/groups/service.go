@@ -67,9 +67,9 @@ func (s *Service) Add(ctx context.Context, req *gridv1.GroupChange) (*gridv1.Gro
 			return nil, err
 		}
 	}
-	s.o.Rollback.Check(ctx, time.Now()) // The reply shows whether the group is suspended.
+	s.o.Restores.Check(ctx, time.Now()) // The reply shows whether the group is suspended.
 	revoked, now := s.o.Store.Revoked(), time.Now()
-	if restored := s.o.Rollback.RestoredAt(); restored.After(now) { // The clock was restored too.
+	if restored := s.o.Restores.RestoredAt(); restored.After(now) { // The clock was restored too.
 		now = restored
 	}
 	group, err := s.update(req.GetName(), func(group *gridv1.StoredGroup, exists bool) error {
@@ -116,7 +116,7 @@ func (s *Service) Remove(ctx context.Context, req *gridv1.GroupChange) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
-	s.o.Rollback.Record(ctx)
+	s.o.Restores.Record(ctx)
 	s.o.Log.Info("group reduced", "group", name, "machines", len(req.GetMachines()), "submitters", req.GetSubmitters(), "operator", who.Owner)
 	state := s.state(remaining)
 	state.ExposedJobs = s.exposedJobs(req)

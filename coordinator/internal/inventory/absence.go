@@ -37,7 +37,7 @@ func (s *Service) markGone(machines []*gridv1.EnrolledMachine) {
 		id := jobs.AgentID(m.GetId())
 		// A full disk or an older coordinator may have kept the renewal of a recent member out of the register.
 		if renewed, known := history.LastRenewal(id); known && isOff(m) && !s.store.SeenLately(id, now) {
-			m.AbsentSince = absentSince(renewed, s.rollback.RestoredAt(), now)
+			m.AbsentSince = absentSince(renewed, s.restores.RestoredAt(), now)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// A drain survives a rollback of the coordinator in two ways. An agent that has applied it reports it at each check-in. Until
+// A drain survives a restore of the coordinator in two ways. An agent that has applied it reports it at each check-in. Until
 // then, the stamps that other agents hold name the machine.
 
 // maxNotedDrains bounds the machines that a stamp names. It is the size of the largest pool.
@@ -21,9 +21,9 @@ func setDrained(e *gridv1.MachineEntry, drained bool, when time.Time) {
 	e.Drained, e.DrainChanged, e.DrainConfirmed = new(drained), when.UnixNano(), false
 }
 
-// decisionTime returns the time for an operator's decision, which counts as later than the last rollback even if the clock is behind.
+// decisionTime returns the time for an operator's decision, which counts as later than the last restore even if the clock is behind.
 func (s *Service) decisionTime() time.Time {
-	if restored := s.rollback.RestoredAt(); restored.After(time.Now()) {
+	if restored := s.restores.RestoredAt(); restored.After(time.Now()) {
 		return restored
 	}
 	return time.Now()
@@ -42,10 +42,10 @@ func isOldVersion(version string) bool {
 }
 
 // reconcileDrain updates an entry with the setting that its agent reports. A drained agent stays so, unless an undrain from after
-// the last rollback has yet to reach it. An agent cannot undrain itself.
+// the last restore has yet to reach it. An agent cannot undrain itself.
 //
 // While an agent may be drained because of its version, its setting shows nothing about the operator's, and is ignored. That ends
-// with a rollback, unless the agent is still too old: an operator may have drained it after an upgrade that is now forgotten.
+// with a restore, unless the agent is still too old: an operator may have drained it after an upgrade that is now forgotten.
 func reconcileDrain(e *gridv1.MachineEntry, reported, tooOld bool, restoredAt time.Time) {
 	forVersion := e.DrainedForVersion != nil && (tooOld || e.GetDrainedForVersion() == restoredAt.Unix())
 	forgotten := e.GetDrainConfirmed() || time.Unix(0, e.GetDrainChanged()).Before(restoredAt)

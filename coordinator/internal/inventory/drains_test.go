@@ -23,8 +23,8 @@ func TestReconcileDrain(t *testing.T) {
 		"the inventory was lost":           {nil, false, true, never, true},
 		"a drain is on its way":            {new(true), false, false, after, true},
 		"an undrain is on its way":         {new(false), false, true, never, false},
-		"an undrain after a rollback":      {new(false), false, true, before, false},
-		"an undrain before a rollback":     {new(false), false, true, after, true},
+		"an undrain after a restore":       {new(false), false, true, before, false},
+		"an undrain before a restore":      {new(false), false, true, after, true},
 		"a drain that the entry has lost":  {new(false), true, true, never, true},
 		"an agent claims to be in service": {new(true), true, false, never, true},
 	} {

@@ -18,7 +18,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
-	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/restores"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -26,7 +26,7 @@ import (
 // maxDetail bounds each text that an agent reports, in bytes. It fits any host name.
 const maxDetail = 255
 
-// stampRevision is the first revision whose agents stored stamps. The answer of an earlier one cannot rule out a rollback.
+// stampRevision is the first revision whose agents stored stamps. The answer of an earlier one cannot rule out a restore.
 const stampRevision = 2
 
 var bucketMachines = []byte("machines") // agent ID → MachineEntry
@@ -43,7 +43,7 @@ type Service struct {
 	instances instances
 	limits    limits // of agents' check-ins and submitters' findings
 	wakeLimit limits // separate, so that wake reports cannot block check-ins
-	rollback  *rollback.Detector
+	restores  *restores.Detector
 	retire    func(context.Context, identity.Caller) error
 	onCheckIn CheckInHook
 	groups    Groups
@@ -59,11 +59,11 @@ type CheckInHook func(jobs.AgentID, *gridv1.CheckInRequest) *gridv1.UpgradeOffer
 
 // New loads the inventory from a coordinator's node. retire revokes the key of an agent that leaves.
 func New(
-	n *node.Node, detector *rollback.Detector, retire func(context.Context, identity.Caller) error,
+	n *node.Node, detector *restores.Detector, retire func(context.Context, identity.Caller) error,
 	onCheckIn CheckInHook, log *slog.Logger,
 ) (*Service, error) {
 	s := &Service{
-		node: n, store: n.Store, name: n.NamedAddress(), rollback: detector, retire: retire, onCheckIn: onCheckIn,
+		node: n, store: n.Store, name: n.NamedAddress(), restores: detector, retire: retire, onCheckIn: onCheckIn,
 		log: log.With("component", "inventory"), namesakesChanged: make(chan struct{}, 1), version: program.VersionOf("gridcoordinator").Version,
 	}
 	if err := s.load(); err != nil {
@@ -76,7 +76,7 @@ func New(
 		}
 	}
 	detector.Await(witnesses)
-	detector.AddPart("drains", rollback.Part{Note: s.unconfirmedDrains, Recover: s.recoverDrains})
+	detector.AddPart("drains", restores.Part{Note: s.unconfirmedDrains, Recover: s.recoverDrains})
 	return s, nil
 }
 

@@ -30,7 +30,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	if address, err := netip.ParseAddrPort(req.GetAddress()); err != nil || address.Addr().Zone() != "" {
 		return nil, jobs.Errorf(jobs.Invalid, "check-in with the address %.80q: expected IP:port", req.GetAddress())
 	}
-	stamp := s.rollback.Observe(who.ID, req.GetStamp())
+	stamp := s.restores.Observe(who.ID, req.GetStamp())
 	details := sanitize(req.GetDetails())
 	tooOld := isTooOld(details, s.version)
 	req.Details = details
@@ -51,7 +51,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 		if !details.GetWake() {
 			e.UnansweredWakes = 0
 		}
-		reconcileDrain(e, req.GetDrained(), tooOld, s.rollback.RestoredAt())
+		reconcileDrain(e, req.GetDrained(), tooOld, s.restores.RestoredAt())
 	})
 	if err != nil { // a full disk must not keep the new gossip key from agents
 		s.log.Warn("cannot update the inventory", "agent", who.ID, "err", err)
@@ -133,7 +133,7 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
-	s.rollback.Check(ctx, time.Now()) // The agents may know of a rollback, and of a revocation that it lost.
+	s.restores.Check(ctx, time.Now()) // The agents may know of a restore, and of a revocation that it lost.
 	if err := s.node.Revocations().Check(who.ID); err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 	if _, err := s.update(id, func(e *gridv1.MachineEntry) { setDrained(e, req.GetDrained(), s.decisionTime()) }); err != nil {
 		return nil, err
 	}
-	s.rollback.Record(ctx)
+	s.restores.Record(ctx)
 	s.log.Info("drain setting changed", "agent", id, "drained", req.GetDrained(), "operator", who.Owner)
 	return &gridv1.DrainReply{Applied: online && s.Refresh(ctx, id, member.Address)}, nil
 }

@@ -130,11 +130,11 @@ func (p *Pool) Admit(name string, change func(*manifest.Manifest)) records.Job {
 // add puts a record into the store.
 func (p *Pool) add(env record.Envelope, signers ...*identity.Identity) {
 	p.t.Helper()
-	o := records.Offer{Record: records.Record{Envelope: env}}
+	o := records.WithChains{Record: records.Record{Envelope: env}}
 	for _, id := range signers {
 		o.Chains = append(o.Chains, id.Chain)
 	}
-	_, refused, err := p.Store.Add(p.t.Context(), []records.Offer{o}, false)
+	_, refused, err := p.Store.Add(p.t.Context(), []records.WithChains{o}, false)
 	if err != nil || len(refused) > 0 {
 		p.t.Fatalf("add a record: %v, refused %v", err, refused)
 	}

@@ -29,7 +29,7 @@ const cursorLife = time.Hour
 // Sink verifies and keeps records, as a records.Store does.
 type Sink interface {
 	Has(id jobs.Digest) bool
-	Add(ctx context.Context, offers []records.Offer, fresh bool) (kept []jobs.Digest, refused []records.Refusal, err error)
+	Add(ctx context.Context, offers []records.WithChains, fresh bool) (kept []jobs.Digest, refused []records.Refusal, err error)
 }
 
 // Query selects records. The zero value selects the manifests and statements of all jobs that the reader may see.

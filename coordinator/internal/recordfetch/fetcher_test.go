@@ -22,10 +22,10 @@ import (
 
 const stallTimeout = time.Minute
 
-var offers = sync.OnceValue(func() (list []records.Offer) {
+var offers = sync.OnceValue(func() (list []records.WithChains) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	for i := range 1000 {
-		list = append(list, records.Offer{Record: records.Record{Envelope: record.Sign(record.TypeReport, []byte(strconv.Itoa(i)), key)}})
+		list = append(list, records.WithChains{Record: records.Record{Envelope: record.Sign(record.TypeReport, []byte(strconv.Itoa(i)), key)}})
 	}
 	return list
 })
@@ -42,7 +42,7 @@ func (s *memorySink) Has(id jobs.Digest) bool {
 	return s.ids[id]
 }
 
-func (s *memorySink) Add(_ context.Context, list []records.Offer, _ bool) (kept []jobs.Digest, refused []records.Refusal, _ error) {
+func (s *memorySink) Add(_ context.Context, list []records.WithChains, _ bool) (kept []jobs.Digest, refused []records.Refusal, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, o := range list {
@@ -89,7 +89,7 @@ func (s *fakeStream) SendMsg(m any) error {
 		if lists {
 			s.replies = append(s.replies, &gridv1.PullReply{Ids: [][]byte{id[:]}})
 		} else if len(req.GetIds()) == 0 || slices.ContainsFunc(req.GetIds(), func(raw []byte) bool { return jobs.Digest(raw) == id }) {
-			s.replies = append(s.replies, &gridv1.PullReply{Records: []*gridv1.Record{records.OfferToProto(o)}})
+			s.replies = append(s.replies, &gridv1.PullReply{Records: []*gridv1.Record{records.RecordToProto(o)}})
 		}
 	}
 	if lists && len(s.replies) > 0 {
@@ -203,7 +203,7 @@ func TestSimultaneousFetchesShareTheRecords(t *testing.T) {
 			otherErr, start := make(chan error), time.Now()
 			go func() { otherErr <- f.fetch(other) }()
 			err := f.fetch(healthy)
-			lacking := slices.ContainsFunc(offers(), func(o records.Offer) bool { return !f.sink.Has(o.Envelope.ID()) })
+			lacking := slices.ContainsFunc(offers(), func(o records.WithChains) bool { return !f.sink.Has(o.Envelope.ID()) })
 			if took := time.Since(start); err != nil || lacking || took > 2*claimTimeout {
 				t.Errorf("after %s: records are lacking: %t, %v", took, lacking, err)
 			}
@@ -221,7 +221,7 @@ func TestEndlessAnswersEnd(t *testing.T) {
 		"a few IDs":    {Ids: [][]byte{make([]byte, 32)}},
 		"many IDs":     {Ids: slices.Repeat([][]byte{make([]byte, 32)}, 100_000)},
 		"malformed ID": {Ids: [][]byte{{1}}},
-		"one record":   {Records: []*gridv1.Record{records.OfferToProto(offers()[0])}},
+		"one record":   {Records: []*gridv1.Record{records.RecordToProto(offers()[0])}},
 	} {
 		run(t, func(t *testing.T, f *fixture) {
 			p, start := &fakePeer{repeats: reply}, time.Now()

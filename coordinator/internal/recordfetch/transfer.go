@@ -113,7 +113,7 @@ func (t *transfer) pull(ctx context.Context, ids []jobs.Digest) (anyRefused bool
 
 // keep gives the records of a reply to the sink. Only a valid record that the peer has not sent before counts as progress.
 func (t *transfer) keep(ctx context.Context, reply *gridv1.PullReply) (anyRefused bool, err error) {
-	offers, err := records.OffersFromProto(reply.GetRecords())
+	offers, err := records.RecordsFromProto(reply.GetRecords())
 	if err != nil {
 		return false, err
 	}

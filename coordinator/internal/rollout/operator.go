@@ -135,13 +135,13 @@ func (s *Service) allowDecision(ctx context.Context, method string) (identity.Ca
 	if err != nil {
 		return who, err
 	}
-	s.o.Rollback.Check(ctx, time.Now()) // The agents may know of a rollback, and of a revocation that it lost.
+	s.o.Restores.Check(ctx, time.Now()) // The agents may know of a restore, and of a revocation that it lost.
 	return who, s.o.CheckRevoked(who.ID)
 }
 
 // decisionTime is never before the last restore, even if the clock was wrong then.
 func (s *Service) decisionTime() time.Time {
-	if restoredAt := s.o.Rollback.RestoredAt(); time.Now().Before(restoredAt) {
+	if restoredAt := s.o.Restores.RestoredAt(); time.Now().Before(restoredAt) {
 		return restoredAt
 	}
 	return time.Now()
@@ -149,6 +149,6 @@ func (s *Service) decisionTime() time.Time {
 
 func (s *Service) decided(ctx context.Context, verb string, who identity.Caller) {
 	s.wake()
-	s.o.Rollback.Record(ctx)
+	s.o.Restores.Record(ctx)
 	s.o.Log.Info("the upgrade was "+verb, "operator", who.Owner)
 }

@@ -58,7 +58,7 @@ type Options struct {
 	Blobs     blobs.Store
 	Members   func() []peer.Member
 	Inventory Inventory
-	Rollback  Rollback
+	Restores  Restores
 	// CheckRevoked returns an error if a key is revoked.
 	CheckRevoked func(jobs.KeyID) error
 	// Version is that of the coordinator.
@@ -78,8 +78,8 @@ type Inventory interface {
 	Refresh(ctx context.Context, id jobs.AgentID, address string) bool
 }
 
-// Rollback detects that the coordinator was restored from a snapshot. See rollback.Detector.
-type Rollback interface {
+// Restores detects that the coordinator was restored from a snapshot. See restores.Detector.
+type Restores interface {
 	Check(ctx context.Context, since time.Time) bool
 	Record(ctx context.Context)
 	RestoredAt() time.Time
@@ -170,7 +170,7 @@ func (s *Service) MayWrite(caller identity.Caller, c blobs.Claim, b jobs.Blob) e
 
 // lock takes mu, and returns the current rollout with an up-to-date obstacle, or nil.
 func (s *Service) lock() *rollout {
-	restoredAt := s.o.Rollback.RestoredAt()
+	restoredAt := s.o.Restores.RestoredAt()
 	s.mu.Lock()
 	r := s.current
 	switch {

@@ -52,7 +52,7 @@ func TestCoordinatorHaltsOnItsOwnFaults(t *testing.T) {
 	must(err)
 	defer db.Close()
 	c, store, r := &coordinator{db: db}, blobstest.NewStore(t, 0), releasetest.New(10, "1.0.1")
-	s, err := New(Options{Store: c, Blobs: store, Members: func() []peer.Member { return nil }, Inventory: c, Rollback: c, Log: slog.New(slog.DiscardHandler)})
+	s, err := New(Options{Store: c, Blobs: store, Members: func() []peer.Member { return nil }, Inventory: c, Restores: c, Log: slog.New(slog.DiscardHandler)})
 	must(err)
 	blob := packages(r.Release)[0]
 	must(store.Put(blobs.For(peer.UpgradeJob()), blob, bytes.NewReader(r.Content[r.Packages[0]])))

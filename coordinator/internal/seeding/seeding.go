@@ -363,14 +363,14 @@ func (s *Seeder) push(ctx context.Context, job records.Job, to []peer.Member, fr
 	return 0, failed
 }
 
-func (s *Seeder) pushTo(ctx context.Context, m peer.Member, offer records.Offer, fresh bool) error {
+func (s *Seeder) pushTo(ctx context.Context, m peer.Member, offer records.WithChains, fresh bool) error {
 	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	conn, err := s.o.Dial(m.Address, m.ID)
 	if err != nil {
 		return err
 	}
-	refused, err := records.Push(ctx, conn, []records.Offer{offer}, fresh)
+	refused, err := records.Push(ctx, conn, []records.WithChains{offer}, fresh)
 	if err == nil && len(refused) > 0 {
 		err = jobs.Errorf(jobs.Denied, "agent %s refuses the manifest: %s", m.ID.Short(), refused[0].Reason)
 	}

@@ -45,7 +45,7 @@ func newDelivery() delivery {
 
 // report is a journalled report that some stewards have yet to accept.
 type report struct {
-	offer records.Offer
+	offer records.WithChains
 	shard *Shard
 	parts []*part // until the report is durable
 	// answers has true for each steward that accepted the report, and false for each that refused it permanently.
@@ -64,7 +64,7 @@ type report struct {
 type push struct {
 	to      peer.Member
 	reports []*report
-	offers  []records.Offer // copies, because a report's receipts may be replaced during the call
+	offers  []records.WithChains // copies, because a report's receipts may be replaced during the call
 	bytes   int
 }
 
@@ -86,7 +86,7 @@ func (o *Outbox) Undelivered() (n int) {
 	return n
 }
 
-func (o *Outbox) journalled(b batch, offer records.Offer) {
+func (o *Outbox) journalled(b batch, offer records.WithChains) {
 	for _, p := range b.parts {
 		p.releaseOutcomes() // They are in the pack now.
 	}

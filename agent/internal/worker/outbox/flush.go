@@ -134,7 +134,7 @@ func (o *Outbox) flushFailed(b batch, err error, now time.Time) {
 }
 
 // journal stores a batch's pack here and at its holders, and writes the signed report into the journal. It runs in the background.
-func (o *Outbox) journal(ctx context.Context, b batch) (records.Offer, error) {
+func (o *Outbox) journal(ctx context.Context, b batch) (records.WithChains, error) {
 	author := o.o.Author
 	report := &record.Report{
 		Job: b.shard.ID.Job, Shard: b.shard.ID.Shard, Author: author.ID, Counter: b.counter,
@@ -143,21 +143,21 @@ func (o *Outbox) journal(ctx context.Context, b batch) (records.Offer, error) {
 	}
 	receipts, err := o.storePack(ctx, b, report)
 	if err != nil {
-		return records.Offer{}, err
+		return records.WithChains{}, err
 	}
 	if b.lastAttempt {
 		ctx = context.WithoutCancel(ctx)
 	}
-	offer := records.Offer{
+	offer := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeReport, report.Encode(), author.Key), Receipts: receipts},
 		Chains: [][][]byte{author.Chain()},
 	}
-	_, refusals, err := o.o.Store.Add(ctx, []records.Offer{offer}, false)
+	_, refusals, err := o.o.Store.Add(ctx, []records.WithChains{offer}, false)
 	if err != nil {
-		return records.Offer{}, err
+		return records.WithChains{}, err
 	}
 	if len(refusals) > 0 {
-		return records.Offer{}, jobs.Errorf(jobs.Internal, "%w: %s", errRefusedLocally, refusals[0].Reason)
+		return records.WithChains{}, jobs.Errorf(jobs.Internal, "%w: %s", errRefusedLocally, refusals[0].Reason)
 	}
 	failpoint.Hit("worker.journalled")
 	return offer, nil

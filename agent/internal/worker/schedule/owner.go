@@ -16,11 +16,11 @@ const (
 	NoLimit = math.MaxUint64
 	// recentCheckpoint is the age up to which another agent should resume from a checkpoint instead.
 	recentCheckpoint = manifest.DefaultCheckpoint + time.Minute
-	// offerRampTime is how long a kept unit waits for a small offer to grow. Cores come back one by one after other programs.
+	// offerRampTime is how long a kept unit waits for a small allotment to grow. Cores come back one by one after other programs.
 	offerRampTime = 10 * time.Minute
 )
 
-// yieldToOwner releases the work that no longer fits into the owner's offer.
+// yieldToOwner releases the work that no longer fits into the owner's allotment.
 func (p *planner) yieldToOwner() {
 	m := &p.Machine
 	paused := m.Offered.Slots == 0

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// FreeSlots returns the number of offered slots that no running or frozen unit takes. It is negative if the offer has shrunk.
+// FreeSlots returns the number of offered slots that no running or frozen unit takes. It is negative if the allotment has shrunk.
 func (v *View) FreeSlots() int {
 	free := v.Machine.Offered.Slots
 	for i := range v.Runs {

@@ -34,7 +34,7 @@ type Machine struct {
 	Offered Resources
 	// SlotsSince is when the number of offered slots last changed.
 	SlotsSince time.Time
-	// Capacity is the largest recent offer. Unlike Offered, it does not reveal whether the owner is present.
+	// Capacity is the largest recent allotment. Unlike Offered, it does not reveal whether the owner is present.
 	Capacity    Resources
 	TotalMemory uint64 // bytes; 0: unknown
 

@@ -69,7 +69,7 @@ func TestStreamDoesNotWaitForAnIntactPackWithoutTheResult(t *testing.T) {
 				g.Work(gridtest.Takes(time.Minute))
 				j, liar := g.Submit(2), g.Identity(identity.Grant{Role: peer.Agent, Class: peer.Office})
 				for _, m := range g.Agents {
-					m.Offer(agent.Offer{})
+					m.Offer(agent.Allotment{})
 				}
 				report := record.Report{
 					Job: j.ID, Author: liar.ID(), Counter: 1, Runtime: "r", Platform: "p",
@@ -88,7 +88,7 @@ func TestStreamDoesNotWaitForAnIntactPackWithoutTheResult(t *testing.T) {
 					chains = append(chains, holder.Chain)
 				}
 				for _, m := range g.Agents {
-					m.Give(records.Offer{Record: signed, Chains: chains})
+					m.Give(records.WithChains{Record: signed, Chains: chains})
 				}
 				visited, state, err := stream(g, j, g.T.TempDir())
 				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "pack:") || state != progress.StateDone {

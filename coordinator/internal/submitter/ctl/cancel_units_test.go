@@ -78,9 +78,9 @@ func TestListAndStopDoNotRevealTheOwner(t *testing.T) {
 				d.t.Errorf("got %s, expected a unit that is %s after %d minutes", out, state, minutes)
 			}
 		}
-		offer := func(o agent.Offer) {
+		offer := func(o agent.Allotment) {
 			for _, pc := range d.grid.Agents {
-				pc.Offer(o)
+				pc.SetAllotment(o)
 			}
 			time.Sleep(2 * time.Minute)
 		}
@@ -90,9 +90,9 @@ func TestListAndStopDoNotRevealTheOwner(t *testing.T) {
 		if list, err := page.Unfinished(d.t.Context(), d.jobID()); err != nil || len(list.Units) != 1 || !strings.Contains(list.Values[2], "1006") {
 			d.t.Errorf("the web UI gets %+v, %v", list, err)
 		}
-		offer(agent.Offer{}) // The unit is frozen.
+		offer(agent.Allotment{}) // The unit is frozen.
 		expectListed("running", 7)
-		offer(agent.Offer{GiveBack: true, KeepFrozen: time.Hour})
+		offer(agent.Allotment{GiveBack: true, KeepFrozen: time.Hour})
 		expectListed("waiting", 7)
 		if r := d.expect(exitDone, "gridctl cancel study --unit 2"); strings.Contains(r.stderr, "gridctl logs") {
 			d.t.Errorf("the kept run was reported: %s", r.stderr)

@@ -70,12 +70,12 @@ func (c *Client) AddJob(m *manifest.Manifest) records.Job {
 // AddRecord adds a record that the first identity signs and the others countersign.
 func (c *Client) AddRecord(typ string, payload []byte, signers ...*identity.Identity) jobs.Digest {
 	c.t.Helper()
-	o := records.Offer{Record: records.Record{Envelope: record.Sign(typ, payload, signers[0].Key)}, Chains: [][][]byte{signers[0].Chain}}
+	o := records.WithChains{Record: records.Record{Envelope: record.Sign(typ, payload, signers[0].Key)}, Chains: [][][]byte{signers[0].Chain}}
 	for _, id := range signers[1:] {
 		o.Envelope.Countersign(id.Key)
 		o.Chains = append(o.Chains, id.Chain)
 	}
-	if _, refused, err := c.Jobs.Store.Add(c.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := c.Jobs.Store.Add(c.t.Context(), []records.WithChains{o}, false); err != nil || len(refused) > 0 {
 		c.t.Fatal(refused, err)
 	}
 	return o.Envelope.ID()

@@ -57,7 +57,7 @@ func (p *Publisher) Publish(ctx context.Context, job records.Job, typ string, pa
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
 	env := record.Sign(typ, payload, p.conn.Identity().Key)
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{p.conn.Identity().Chain}}
+	offer := records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{p.conn.Identity().Chain}}
 	first, others := audience(job, p.conn.Members())
 	t := p.push(ctx, first, offer)
 	need := peer.Needed(p.conn.Members())
@@ -80,7 +80,7 @@ func (p *Publisher) Publish(ctx context.Context, job records.Job, typ string, pa
 }
 
 // push offers a record to peers.
-func (p *Publisher) push(ctx context.Context, to []peer.Member, offer records.Offer) (t Delivery) {
+func (p *Publisher) push(ctx context.Context, to []peer.Member, offer records.WithChains) (t Delivery) {
 	errs := make([]error, len(to))
 	var group errgroup.Group
 	group.SetLimit(parallelTold)
@@ -104,9 +104,9 @@ func (p *Publisher) push(ctx context.Context, to []peer.Member, offer records.Of
 	return t
 }
 
-func (p *Publisher) pushTo(ctx context.Context, m peer.Member, offer records.Offer) error {
+func (p *Publisher) pushTo(ctx context.Context, m peer.Member, offer records.WithChains) error {
 	return p.conn.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return firstRefusal(records.Push(ctx, conn, []records.Offer{offer}, false))
+		return firstRefusal(records.Push(ctx, conn, []records.WithChains{offer}, false))
 	})
 }
 
@@ -131,7 +131,7 @@ func (p *Publisher) Cancel(ctx context.Context, job records.Job) (Delivery, erro
 // PushRuling signs a ruling and sends it to the first agents that accept it. They pass it on to the others.
 func (p *Publisher) PushRuling(ctx context.Context, ruling record.Ruling) error {
 	env := record.Sign(record.TypeRuling, ruling.Encode(), p.conn.Identity().Key)
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{p.conn.Identity().Chain}}
+	offer := records.WithChains{Record: records.Record{Envelope: env}, Chains: [][][]byte{p.conn.Identity().Chain}}
 	agents := slices.DeleteFunc(slices.Clone(p.conn.Members()), func(m peer.Member) bool { return m.Role != peer.Agent })
 	ask := func(ctx context.Context, i int) error { return p.pushTo(ctx, agents[i], offer) }
 	answers, err := connection.AskPeers(ctx, len(agents), peer.Copies, ask)

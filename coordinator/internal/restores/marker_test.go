@@ -1,4 +1,4 @@
-package rollback
+package restores
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package rollback
+package restores
 
 import (
 	"bytes"
@@ -93,7 +93,7 @@ func (f *fixture) forget(ctx context.Context, notes ...string) (stamps [][]byte)
 	return stamps
 }
 
-func TestKnownStampsAreNoRollback(t *testing.T) {
+func TestKnownStampsAreNoRestore(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.Record(t.Context())
 		first := f.held
@@ -114,10 +114,10 @@ func TestKnownStampsAreNoRollback(t *testing.T) {
 	})
 }
 
-func TestRollbackIsDetectedOnceAndEachNoteRecovered(t *testing.T) {
+func TestRestoreIsDetectedOnceAndEachNoteRecovered(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		lost := f.forget(t.Context(), "first", "second")
-		f.Record(t.Context()) // A new change must not hide the rollback.
+		f.Record(t.Context()) // A new change must not hide the restore.
 		detected := time.Now()
 		time.Sleep(time.Hour)
 		f.restart(t)
@@ -128,12 +128,12 @@ func TestRollbackIsDetectedOnceAndEachNoteRecovered(t *testing.T) {
 		}
 		f.forget(t.Context(), "third")
 		if f.Check(t.Context(), time.Now()); f.restores != 2 {
-			t.Errorf("%d rollbacks were detected, expected 2", f.restores)
+			t.Errorf("%d restores were detected, expected 2", f.restores)
 		}
 	})
 }
 
-func TestKnownLossIsNoRollback(t *testing.T) {
+func TestKnownLossIsNoRestore(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.forget(t.Context(), "before the loss")
 		f.o.LostAt = time.Now()
@@ -143,7 +143,7 @@ func TestKnownLossIsNoRollback(t *testing.T) {
 	})
 }
 
-func TestFullDiskIsNoRollback(t *testing.T) {
+func TestFullDiskIsNoRestore(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.Record(t.Context())
 		f.o.Store = f.unwritable
@@ -170,7 +170,7 @@ func TestStampFollowsWhenTheDiskHasSpace(t *testing.T) {
 	})
 }
 
-func TestRollbackOnAFullDiskIsDetectedOnce(t *testing.T) {
+func TestRestoreOnAFullDiskIsDetectedOnce(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.forget(t.Context(), "lost")
 		f.o.Store = f.unwritable

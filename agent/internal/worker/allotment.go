@@ -12,14 +12,14 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// capacityLifetime is how long the largest offer counts as the machine's capacity. It is long, so that the capacity does not
+// capacityLifetime is how long the largest allotment counts as the machine's capacity. It is long, so that the capacity does not
 // show when the owner comes and goes.
 const capacityLifetime = 24 * time.Hour
 
 var errFetchStopped = errors.New("the machine is needed for something else")
 
-// Offer is the part of the machine that the worker may use, until the next offer.
-type Offer struct {
+// Allotment is the part of the machine that the worker may use, until the next allotment.
+type Allotment struct {
 	// Slots is how many units may run. Units beyond that are frozen, and keep their leases.
 	Slots int
 	// GiveBack releases the leases of frozen units. Without slots it also releases those of queued units, and cancels
@@ -37,19 +37,19 @@ type Offer struct {
 	Prefers func(submitter jobs.KeyID, name string) bool
 
 	// KeepFrozen is how long a frozen unit stays in memory after GiveBack has released its lease. It resumes if slots are
-	// offered again in that time, unless another agent has finished it. An offer with 0 ends all kept units.
+	// offered again in that time, unless another agent has finished it. An allotment with 0 ends all kept units.
 	KeepFrozen time.Duration
 	// KeptMemory is how many bytes the kept units may use together; 0: no limit but Memory.
 	KeptMemory uint64
 }
 
-// offers passes offers from other goroutines to the worker's.
-type offers struct {
-	order   sync.Mutex // makes the Runner apply offers in the order in which they were stored
-	current atomic.Pointer[Offer]
+// allotments passes allotments from other goroutines to the worker's.
+type allotments struct {
+	order   sync.Mutex // makes the Runner apply allotments in the order in which they were stored
+	current atomic.Pointer[Allotment]
 
 	// The worker's goroutine owns the remaining fields.
-	observed   *Offer // the offer of this step
+	observed   *Allotment // the allotment of this step
 	slotsSince time.Time
 	capacity   schedule.Resources
 	capacityAt time.Time
@@ -58,41 +58,41 @@ type offers struct {
 
 // frozenLimit identifies the situation for which the memory of frozen units was last limited.
 type frozenLimit struct {
-	offer  *Offer
-	parked int
+	allotment *Allotment
+	parked    int
 }
 
-// SetOffer limits the worker to an offer. It returns when the units beyond the offer are frozen; the worker's next step does
+// SetAllotment limits the worker to an allotment. It returns when the units beyond the allotment are frozen; the worker's next step does
 // the rest. The error is that of Runner.Allow. It may be called at any time. Before the first call, all slots may be used.
-func (w *Worker) SetOffer(o Offer) error {
-	w.offers.order.Lock()
-	defer w.offers.order.Unlock()
-	w.offers.current.Store(&o)
+func (w *Worker) SetAllotment(o Allotment) error {
+	w.allotments.order.Lock()
+	defer w.allotments.order.Unlock()
+	w.allotments.current.Store(&o)
 	defer w.loop.Nudge()
 	return w.o.Runner.Allow(o.Slots)
 }
 
 // offeredSlots returns how many units may run now.
-func (w *Worker) offeredSlots() int { return max(0, min(w.o.Slots, w.offers.current.Load().Slots)) }
+func (w *Worker) offeredSlots() int { return max(0, min(w.o.Slots, w.allotments.current.Load().Slots)) }
 
-// observeOffer updates the state that follows from a new offer.
-func (w *Worker) observeOffer(now time.Time) {
-	o := &w.offers
-	offer, previous := o.current.Load(), o.observed
-	if offer == previous {
+// observeAllotment updates the state that follows from a new allotment.
+func (w *Worker) observeAllotment(now time.Time) {
+	o := &w.allotments
+	allotment, previous := o.current.Load(), o.observed
+	if allotment == previous {
 		return
 	}
-	o.observed = offer
-	if previous == nil || offer.Slots != previous.Slots {
+	o.observed = allotment
+	if previous == nil || allotment.Slots != previous.Slots {
 		o.slotsSince = now
 	}
-	if offer.Slots > 0 && (offer.Slots >= o.capacity.Slots || now.Sub(o.capacityAt) > capacityLifetime) {
-		o.capacity, o.capacityAt = schedule.Resources{Slots: min(offer.Slots, w.o.Slots), Memory: offer.Memory}, now
+	if allotment.Slots > 0 && (allotment.Slots >= o.capacity.Slots || now.Sub(o.capacityAt) > capacityLifetime) {
+		o.capacity, o.capacityAt = schedule.Resources{Slots: min(allotment.Slots, w.o.Slots), Memory: allotment.Memory}, now
 	}
 	for _, j := range w.jobs.byID {
 		j.refusal = w.refusal(j)
 		w.updatePreference(j)
-		if previous != nil && offer.Slots > previous.Slots {
+		if previous != nil && allotment.Slots > previous.Slots {
 			for _, s := range j.shards {
 				s.link.SlotsAdded(now)
 			}
@@ -100,17 +100,17 @@ func (w *Worker) observeOffer(now time.Time) {
 	}
 }
 
-// updatePreference applies the offer's preferred submitters to a job's turn.
+// updatePreference applies the allotment's preferred submitters to a job's turn.
 func (w *Worker) updatePreference(j *job) {
-	prefers := w.offers.current.Load().Prefers
+	prefers := w.allotments.current.Load().Prefers
 	if preferred := prefers != nil && prefers(j.Manifest.Submitter, j.turn.Person); preferred != j.turn.Preferred {
 		j.turn.Preferred, w.jobs.unsorted = preferred, true
 	}
 }
 
-// capacity returns the largest recent offer, or the whole machine if no slots were offered yet.
+// capacity returns the largest recent allotment, or the whole machine if no slots were offered yet.
 func (w *Worker) capacity() schedule.Resources {
-	return cmp.Or(w.offers.capacity, schedule.Resources{Slots: w.o.Slots})
+	return cmp.Or(w.allotments.capacity, schedule.Resources{Slots: w.o.Slots})
 }
 
 // refusal returns why a job does not run here, or nil.
@@ -122,7 +122,7 @@ func (w *Worker) refusal(j *job) error {
 	if m.Avoids(w.o.Author.ID) {
 		return errors.New("it checks results, and is meant for other machines")
 	}
-	for _, check := range []func(*manifest.Manifest) error{w.offers.current.Load().Takes, w.o.CanRun} {
+	for _, check := range []func(*manifest.Manifest) error{w.allotments.current.Load().Takes, w.o.CanRun} {
 		if check == nil {
 			continue
 		}
@@ -137,19 +137,19 @@ func (w *Worker) refusal(j *job) error {
 }
 
 // limitFrozenMemory makes the Runner end frozen processes beyond a limit. Frozen processes do not grow, so that is needed only
-// after the offer or the set of kept units has changed.
+// after the allotment or the set of kept units has changed.
 func (w *Worker) limitFrozenMemory(maxBytes uint64, now time.Time) {
-	situation, stopping := frozenLimit{offer: w.offers.observed}, false
+	situation, stopping := frozenLimit{allotment: w.allotments.observed}, false
 	for _, sl := range w.slots {
 		if sl.parked() {
 			situation.parked++
 		}
 		stopping = stopping || sl.Current().Bundle.Ended()
 	}
-	if situation == w.offers.enforced || stopping && situation.parked > 0 {
+	if situation == w.allotments.enforced || stopping && situation.parked > 0 {
 		return // Processes that are about to end must not cost a kept unit its place.
 	}
-	w.offers.enforced = situation
+	w.allotments.enforced = situation
 	if maxBytes != schedule.NoLimit {
 		w.evictFrozen(maxBytes, now)
 	}

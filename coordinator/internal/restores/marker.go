@@ -1,4 +1,4 @@
-package rollback
+package restores
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ func Mark(dir *os.Root, at time.Time) error {
 	return durable.WriteFile(dir, markerFile, []byte(at.UTC().Format(time.RFC3339)+"\n"), 0o600)
 }
 
-// ApplyMarker treats a folder that Mark has marked like a detected rollback, and removes the mark. Call it after all parts were
+// ApplyMarker treats a folder that Mark has marked like a detected restore, and removes the mark. Call it after all parts were
 // added, and before the coordinator serves.
 func (d *Detector) ApplyMarker(dir *os.Root) error {
 	text, err := dir.ReadFile(markerFile)

@@ -1,4 +1,4 @@
-package rollback
+package restores
 
 import (
 	"cmp"
@@ -24,7 +24,7 @@ const (
 	confirmRetry   = 200 * time.Millisecond
 )
 
-// Await names the agents that stored stamps before this start. Until one of them has returned its stamp, a rollback cannot be
+// Await names the agents that stored stamps before this start. Until one of them has returned its stamp, a restore cannot be
 // ruled out. An agent that joins later knows nothing of that time.
 func (d *Detector) Await(agents map[jobs.AgentID]bool) {
 	d.mu.Lock()

@@ -1,12 +1,12 @@
-// Package rollback detects that the coordinator was restored from a snapshot, and has so forgotten decisions that it made.
+// Package restores detects that the coordinator was restored from a snapshot, and has so forgotten decisions that it made.
 //
 // After each such decision the coordinator signs a stamp, remembers its serial number, and gives it to a few agents at once and
 // to the others when they check in. Agents return their latest stamp. One that the coordinator does not remember proves a
-// rollback. This works whether or not the process was restarted, so it also covers snapshots that include memory.
+// restore. This works whether or not the process was restarted, so it also covers snapshots that include memory.
 //
-// A package whose state must survive a rollback calls Check before it grants anything and Record after each change. It
+// A package whose state must survive a restore calls Check before it grants anything and Record after each change. It
 // distrusts what it stored before RestoredAt, or adds a Part to have the agents carry a small note.
-package rollback
+package restores
 
 import (
 	"bytes"
@@ -48,15 +48,15 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Part is a package's share in the recovery from a rollback. Each function is optional. They are called one at a time, and may
+// Part is a package's share in the recovery from a restore. Each function is optional. They are called one at a time, and may
 // call no method of the Detector except RestoredAt.
 type Part struct {
 	// Note returns data for the next stamp. Every agent can read it, and all notes together must stay below 180 KiB.
 	Note func() []byte
 	// Recover gets the note of a forgotten stamp, and when that was signed. Forgotten stamps can turn up in any order, and long
-	// after the rollback.
+	// after the restore.
 	Recover func(note []byte, signed time.Time) error
-	// Restored is called when a rollback is detected.
+	// Restored is called when a restore is detected.
 	Restored func() error
 }
 
@@ -66,7 +66,7 @@ type history struct {
 	Pruned     int64   // the greatest serial number that was dropped from Serials
 	Latest     []byte
 	RestoredAt time.Time
-	Explained  int64     // forgotten stamps up to this serial number belong to a rollback that was already detected
+	Explained  int64     // forgotten stamps up to this serial number belong to a restore that was already detected
 	MarkedAt   time.Time `json:",omitzero"` // of the last restore from a backup
 }
 
@@ -104,7 +104,7 @@ func (d *Detector) AddPart(name string, p Part) {
 	d.parts[name] = p
 }
 
-// RestoredAt returns when the last rollback was detected, or zero. Anything stored before then may have been changed by a
+// RestoredAt returns when the last restore was detected, or zero. Anything stored before then may have been changed by a
 // decision that was forgotten.
 func (d *Detector) RestoredAt() time.Time { return *d.restoredAt.Load() }
 
@@ -120,7 +120,7 @@ func (d *Detector) Record(ctx context.Context) {
 	d.exchange(context.WithoutCancel(ctx))
 }
 
-// sign makes and stores the next stamp. One that cannot be stored is discarded, because it would look like a rollback after a
+// sign makes and stores the next stamp. One that cannot be stored is discarded, because it would look like a restore after a
 // restart. The caller holds mu.
 func (d *Detector) sign() error {
 	d.stampDue = true
@@ -209,7 +209,7 @@ func (d *Detector) recover(stamp []byte) error {
 	return errors.Join(err, d.sign())
 }
 
-// restored notes a rollback that explains the forgotten stamps up to a serial number, and notifies the parts. The caller holds mu,
+// restored notes a restore that explains the forgotten stamps up to a serial number, and notifies the parts. The caller holds mu,
 // and signs a stamp afterwards.
 func (d *Detector) restored(at time.Time, explained int64) (err error) {
 	d.history.RestoredAt, d.history.Explained = at, explained
