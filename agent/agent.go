@@ -397,10 +397,8 @@ func (a *Agent) onMembers() {
 func (a *Agent) watchLessees(ctx context.Context) {
 	last := map[jobs.AgentID]peer.Member{}
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, a.departures) {
 			return
-		case <-a.departures:
 		}
 		now := map[jobs.AgentID]peer.Member{}
 		for _, m := range a.node.Members() {

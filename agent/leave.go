@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -85,10 +86,8 @@ func (a *Agent) handOver(ctx context.Context, tell func(*gridv1.LeaveProgress) e
 	defer timer.Stop()
 	left, err := &gridv1.LeaveProgress{}, error(nil)
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, timer.C) {
 			return notHandedOver(left, err)
-		case <-timer.C:
 		}
 		now, why := h.round(ctx)
 		if ctx.Err() == nil || err == nil {

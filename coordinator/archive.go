@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // accountRetryEvery is how often the archive is accounted again after a read error.
@@ -29,10 +30,8 @@ func (c *Coordinator) keepArchiveAccounted(ctx context.Context) {
 				c.log.Warn("cannot read the archived jobs for the accounts; will retry", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, tick) {
 			return
-		case <-tick:
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -252,16 +253,11 @@ func (d *nativeDriver) startMaintenance() {
 		}
 		go func() {
 			defer leave()
-			for tick := time.Tick(sandboxIdleTime); ; {
-				select {
-				case <-ctx.Done():
-					return
-				case <-tick:
-					d.pool.endIdleSandboxes(sandboxIdleTime)
-					d.purgeEnvironments(ctx)
-					d.pool.purgeCompiled()
-					d.trimEnvironments()
-				}
+			for tick := time.Tick(sandboxIdleTime); await.Next(ctx, tick); {
+				d.pool.endIdleSandboxes(sandboxIdleTime)
+				d.purgeEnvironments(ctx)
+				d.pool.purgeCompiled()
+				d.trimEnvironments()
 			}
 		}()
 	})

@@ -31,9 +31,7 @@ func (s *slotCounter) acquire(ctx context.Context, n int) error {
 		return context.Cause(ctx)
 	}
 	for s.available() < n {
-		select {
-		case <-s.freed:
-		case <-ctx.Done():
+		if !await.Next(ctx, s.freed) {
 			return context.Cause(ctx)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/eviction"
 )
 
@@ -178,9 +179,7 @@ func (p *Pool) begin(ctx context.Context, idle *process, kind childKind, tell fu
 			return c, err
 		}
 		tell(true)
-		select {
-		case <-room:
-		case <-ctx.Done():
+		if !await.Next(ctx, room) {
 			if idle != nil {
 				p.put(idle)
 			}

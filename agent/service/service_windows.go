@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -315,10 +316,8 @@ func (s Service) await(ctx context.Context, h *mgr.Service, want svc.State, with
 		case now.State == svc.Stopped:
 			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s ended (exit code %d)", s.Name, now.Win32ExitCode), "its log says why: %s", s.logPath())
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, tick) {
 			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s is still in state %d: %w", s.Name, now.State, ctx.Err()), "its log may say why: %s", s.logPath())
-		case <-tick:
 		}
 	}
 }

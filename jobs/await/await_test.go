@@ -2,6 +2,7 @@ package await
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,4 +29,17 @@ func TestWakeKeepsOneToken(t *testing.T) {
 	if len(c) != 1 {
 		t.Errorf("got %d tokens, want 1", len(c))
 	}
+}
+
+func TestEachKeepsToItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, ended := time.Now(), make([]time.Duration, 5)
+		Each(len(ended), 2, func(i int) {
+			time.Sleep(time.Second)
+			ended[i] = time.Since(start) / time.Second
+		})
+		if !slices.Equal(ended, []time.Duration{1, 1, 2, 2, 3}) {
+			t.Errorf("the calls ended after %d seconds", ended)
+		}
+	})
 }

@@ -58,10 +58,7 @@ func (c *Checkpoint) Encode() []byte {
 // DecodeCheckpoint reads a checkpoint's payload.
 func DecodeCheckpoint(b []byte) (*Checkpoint, error) {
 	var p gridv1.Checkpoint
-	if err := unmarshal("checkpoint", b, &p, MaxCheckpoint); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob("checkpoint", p.GetJob())
+	job, err := unmarshalAboutJob("checkpoint", b, &p, MaxCheckpoint)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestRoundTrips(t *testing.T) {
 	})
 	t.Run("outcome", func(t *testing.T) {
 		encode := func(o record.Outcome) []byte { return o.Encode() }
-		roundTrip(t, drawOutcome, encode, record.DecodeOutcome)
+		roundTrip(t, drawOutcome, encode, loadOutcome)
 	})
 }
 
@@ -242,7 +243,7 @@ func TestLaterFieldsAreTolerated(t *testing.T) {
 		t.Errorf("ruling: %v", err)
 	}
 	o := sampleOutcome()
-	if _, err := record.DecodeOutcome(append(o.Encode(), later...)); jobs.KindOf(err) != jobs.Invalid || err == nil {
+	if _, err := loadOutcome(append(o.Encode(), later...)); jobs.KindOf(err) != jobs.Invalid || err == nil {
 		t.Errorf("outcome: %v, expected it to be refused", err)
 	}
 }
@@ -349,7 +350,7 @@ func TestOutcomeIsCanonical(t *testing.T) {
 	}
 	// Equal to the empty outcome for any protobuf reader: an exit code of 0 spelt out.
 	spelt := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 0)
-	if _, err := record.DecodeOutcome(spelt); err == nil {
+	if _, err := loadOutcome(spelt); err == nil {
 		t.Error("two forms of one outcome")
 	}
 }
@@ -369,7 +370,7 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	twice := record.Outcome{Files: []record.File{{Path: "a"}, {Path: "a"}}}
-	if _, err := record.DecodeOutcome(twice.Encode()); err == nil {
+	if _, err := loadOutcome(twice.Encode()); err == nil {
 		t.Error("two files of one path")
 	}
 }
@@ -377,48 +378,48 @@ func TestPaths(t *testing.T) {
 func TestPack(t *testing.T) {
 	one, two := sampleOutcome(), record.Outcome{Stdout: []byte("second")}
 	b := samplePack()
-	p, err := record.DecodePack(b)
+	p, err := openPack(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := p.Units(); !reflect.DeepEqual(got, []uint64{4, 9}) {
-		t.Errorf("units %v", got)
+	if got := []int{len(p.Digests(4)), len(p.Digests(5)), len(p.Digests(9))}; !reflect.DeepEqual(got, []int{1, 0, 2}) {
+		t.Errorf("units 4, 5 and 9 have %v outcomes", got)
 	}
 	for _, c := range []struct {
 		unit uint64
 		want record.Outcome
 	}{{9, one}, {9, two}, {4, two}} {
-		if got, err := p.Outcome(c.unit, c.want.Digest()); err != nil || !reflect.DeepEqual(got, c.want) {
+		if got, err := loadFrom(p, c.unit, c.want.Digest()); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("unit %d: %+v, %v", c.unit, got, err)
 		}
 	}
-	if _, err := p.Outcome(4, one.Digest()); jobs.KindOf(err) != jobs.NotFound {
+	if _, err := loadFrom(p, 4, one.Digest()); jobs.KindOf(err) != jobs.NotFound {
 		t.Errorf("an outcome of another unit: %v", err)
 	}
 	b[len(b)-1] ^= 1 // in the last outcome
-	if _, err := p.Outcome(9, two.Digest()); jobs.KindOf(err) != jobs.Corrupt {
+	if _, err := loadFrom(p, 9, two.Digest()); jobs.KindOf(err) != jobs.Corrupt {
 		t.Errorf("a flipped bit: %v", err)
 	}
-	if _, err := p.Outcome(9, one.Digest()); err != nil {
+	if _, err := loadFrom(p, 9, one.Digest()); err != nil {
 		t.Errorf("its neighbour: %v", err)
 	}
 }
 
 func TestPackHoldsWhatWasPutIn(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var list []record.UnitOutcome
+		var list []record.UnitContent
 		var outcomes []record.Outcome
 		for range rapid.IntRange(0, 6).Draw(t, "n") {
 			o := drawOutcome(t)
 			outcomes = append(outcomes, o)
-			list = append(list, record.UnitOutcome{Unit: rapid.Uint64Range(0, 3).Draw(t, "unit"), Bytes: o.Encode()})
+			list = append(list, record.UnitContent{Unit: rapid.Uint64Range(0, 3).Draw(t, "unit"), Digest: o.Digest(), Encoded: o.Stream().Encoded()})
 		}
-		p, err := record.DecodePack(record.EncodePack(list))
+		p, err := openPack(packBytes(list))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i, o := range outcomes {
-			if got, err := p.Outcome(list[i].Unit, o.Digest()); err != nil || !reflect.DeepEqual(got, o) {
+			if got, err := loadFrom(p, list[i].Unit, o.Digest()); err != nil || !reflect.DeepEqual(got, o) {
 				t.Fatalf("%+v, expected %+v: %v", got, o, err)
 			}
 		}
@@ -435,15 +436,15 @@ func TestBrokenPacks(t *testing.T) {
 		"index of 4 GiB":       append([]byte{255, 255, 255, 255}, good[4:]...),
 		"index that is no one": append([]byte{0, 0, 0, 1}, 0xff),
 	} {
-		if p, err := record.DecodePack(b); p != nil || jobs.KindOf(err) != jobs.Invalid || err == nil {
+		if p, err := openPack(b); p != nil || jobs.KindOf(err) != jobs.Invalid || err == nil {
 			t.Errorf("%s: %v, %v", name, p, err)
 		}
 	}
-	most := make([]record.UnitOutcome, record.MaxPackEntries)
-	if _, err := record.DecodePack(record.EncodePack(most)); err != nil {
+	most := slices.Repeat([]record.UnitContent{{Encoded: record.BytesContent(nil)}}, record.MaxPackEntries)
+	if _, err := openPack(packBytes(most)); err != nil {
 		t.Errorf("a full pack: %v", err)
 	}
-	if _, err := record.DecodePack(record.EncodePack(append(most, most[0]))); err == nil {
+	if _, err := openPack(packBytes(append(most, most[0]))); err == nil {
 		t.Error("a pack of too many outcomes")
 	}
 	if !bytes.Equal(good, samplePack()) {

@@ -39,10 +39,7 @@ func (c *Control) Replaces(other *Control) bool {
 func DecodeControl(b []byte) (*Control, error) {
 	const what = "job control"
 	var p gridv1.JobControl
-	if err := unmarshal(what, b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob(what, p.GetJob())
+	job, err := unmarshalAboutJob(what, b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}

@@ -28,10 +28,7 @@ func (f *Fetched) Encode() []byte {
 func DecodeFetched(b []byte) (*Fetched, error) {
 	const what = "list of fetched packs"
 	var p gridv1.Fetched
-	if err := unmarshal(what, b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob(what, p.GetJob())
+	job, err := unmarshalAboutJob(what, b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}

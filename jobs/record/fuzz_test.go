@@ -66,7 +66,7 @@ func FuzzOutcome(f *testing.F) {
 	f.Add(o.Encode())
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if o, err := record.DecodeOutcome(b); err == nil && !bytes.Equal(o.Encode(), b) {
+		if o, err := loadOutcome(b); err == nil && !bytes.Equal(o.Encode(), b) {
 			t.Fatalf("%+v has two forms", o)
 		} else if err != nil && !reflect.DeepEqual(o, record.Outcome{}) {
 			t.Fatalf("%+v with %v", o, err)
@@ -80,15 +80,15 @@ func FuzzPack(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0})
 	o := sampleOutcome()
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := record.DecodePack(b)
+		p, err := openPack(b)
 		if (p == nil) != (err != nil) {
 			t.Fatalf("%v with %v", p, err)
 		}
 		if err != nil {
 			return
 		}
-		for _, unit := range p.Units() {
-			if got, err := p.Outcome(unit, o.Digest()); err == nil && !reflect.DeepEqual(got, o) {
+		for unit := range uint64(16) {
+			if got, err := loadFrom(p, unit, o.Digest()); err == nil && !reflect.DeepEqual(got, o) {
 				t.Fatalf("%+v has the digest of %+v", got, o)
 			}
 		}

@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func key(n byte) ed25519.PrivateKey {
@@ -128,7 +130,7 @@ func drawCheckpoint(t *rapid.T) *record.Checkpoint {
 	return c
 }
 
-// drawOutcome draws an outcome as DecodeOutcome gives it: files sorted, nothing where there are no bytes.
+// drawOutcome draws an outcome as loadOutcome gives it: files sorted, nothing where there are no bytes.
 func drawOutcome(t *rapid.T) record.Outcome {
 	o := record.Outcome{
 		ExitCode: rapid.Uint32().Draw(t, "exit code"), Stdout: drawBytes(t), Stderr: drawBytes(t),
@@ -199,7 +201,30 @@ func sampleOutcome() record.Outcome {
 
 func samplePack() []byte {
 	one, two := sampleOutcome(), record.Outcome{Stdout: []byte("second")}
-	return record.EncodePack([]record.UnitOutcome{
-		{Unit: 9, Bytes: one.Encode()}, {Unit: 4, Bytes: two.Encode()}, {Unit: 9, Bytes: two.Encode()},
+	return packBytes([]record.UnitContent{
+		{Unit: 9, Digest: one.Digest(), Encoded: one.Stream().Encoded()}, {Unit: 4, Digest: two.Digest(), Encoded: two.Stream().Encoded()}, {Unit: 9, Digest: two.Digest(), Encoded: two.Stream().Encoded()},
 	})
+}
+
+func openPack(b []byte) (*record.Pack, error) {
+	return record.OpenPack(bytes.NewReader(b), int64(len(b)))
+}
+
+func load(s *record.OutcomeStream, err error) (record.Outcome, error) {
+	if err != nil {
+		return record.Outcome{}, err
+	}
+	return s.Load()
+}
+
+func loadOutcome(b []byte) (record.Outcome, error) {
+	return load(record.OpenOutcome(bytes.NewReader(b), int64(len(b))))
+}
+
+func loadFrom(p *record.Pack, unit uint64, want jobs.Digest) (record.Outcome, error) {
+	return load(p.OpenOutcome(unit, want))
+}
+
+func packBytes(list []record.UnitContent) []byte {
+	return testenv.Must(record.StreamPack(list).Bytes())
 }

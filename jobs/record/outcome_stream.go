@@ -134,8 +134,8 @@ func (s *OutcomeStream) Digest() (jobs.Digest, error) {
 	return b.Digest, err
 }
 
-// OpenOutcome parses an encoded outcome without reading its data, which stays in r. It accepts only canonical bytes, because
-// others would give one outcome two digests.
+// OpenOutcome parses an encoded outcome without reading its data, which stays in r. It accepts only
+// canonical bytes, because others would give one outcome two digests.
 func OpenOutcome(r io.ReaderAt, size int64) (*OutcomeStream, error) {
 	p := &outcomeParser{r: r}
 	s := &OutcomeStream{ExitCode: uint32(p.number(fieldExitCode, protowire.VarintType, size))}

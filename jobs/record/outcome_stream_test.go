@@ -2,6 +2,8 @@ package record_test
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -9,8 +11,12 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"google.golang.org/protobuf/proto"
+
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func boundaryOutcome(r *rand.Rand) record.Outcome {
@@ -24,13 +30,21 @@ func boundaryOutcome(r *rand.Rand) record.Outcome {
 	return o
 }
 
-// checkDecodersAgree compares the streaming decoder with the one built on the protobuf library.
+// checkDecodersAgree compares the streaming decoder with the protobuf library.
 func checkDecodersAgree(t *testing.T, b []byte) {
 	t.Helper()
-	_, want := record.DecodeOutcome(b)
+	var p gridv1.Outcome
+	want := proto.Unmarshal(b, &p)
+	o := record.Outcome{ExitCode: p.GetExitCode(), Stdout: p.GetStdout(), Stderr: p.GetStderr()}
+	for _, f := range p.GetFiles() {
+		o.Files = append(o.Files, record.File{Path: f.GetPath(), Data: f.GetData()})
+	}
+	if want = cmp.Or(want, o.Stream().Check()); want == nil && !bytes.Equal(o.Encode(), b) {
+		want = errors.New("not canonical")
+	}
 	s, err := record.OpenOutcome(bytes.NewReader(b), int64(len(b)))
 	if (err == nil) != (want == nil) || err != nil && jobs.KindOf(err) != jobs.Invalid {
-		t.Fatalf("%.60x: OpenOutcome: %v, DecodeOutcome: %v", b, err, want)
+		t.Fatalf("%.60x: OpenOutcome: %v, protobuf: %v", b, err, want)
 	}
 	if err != nil {
 		return
@@ -46,7 +60,8 @@ func TestStreamsMatchTheInMemoryFormat(t *testing.T) {
 		o := boundaryOutcome(r)
 		encoded := o.Encode()
 		pack := record.StreamPack([]record.UnitContent{{Unit: 7, Digest: o.Digest(), Encoded: o.Stream().Encoded()}})
-		if err := iotest.TestReader(pack.Reader(), record.EncodePack([]record.UnitOutcome{{Unit: 7, Bytes: encoded}})); err != nil {
+		header := testenv.Must(pack.Bytes())[:pack.Size-int64(len(encoded))]
+		if err := iotest.TestReader(pack.Reader(), append(header, encoded...)); err != nil {
 			t.Fatalf("%.200s", err)
 		}
 		checkDecodersAgree(t, encoded)

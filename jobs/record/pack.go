@@ -1,11 +1,8 @@
 package record
 
 import (
-	"bytes"
 	"encoding/binary"
 	"io"
-	"maps"
-	"slices"
 
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -16,12 +13,6 @@ const (
 	packHead     = 4
 	maxPackIndex = 4 << 20 // bytes; MaxPackEntries of the longest entries take about 2 MiB
 )
-
-// UnitOutcome is an outcome on its way into a pack.
-type UnitOutcome struct {
-	Unit  uint64
-	Bytes []byte // an encoded Outcome
-}
 
 // Pack is an opened pack. It shares the bytes that it was decoded from.
 type Pack struct {
@@ -35,25 +26,14 @@ type packEntry struct {
 	end    int64
 }
 
-// UnitContent is a UnitOutcome whose bytes need not be in memory.
+// UnitContent is an outcome on its way into a pack. Its bytes need not be in memory.
 type UnitContent struct {
 	Unit    uint64
 	Digest  jobs.Digest // of Encoded
 	Encoded Content     // an encoded outcome
 }
 
-// EncodePack returns a pack of at most MaxPackEntries outcomes. A unit may stand in it more than once.
-func EncodePack(outcomes []UnitOutcome) []byte {
-	entries, parts := make([]UnitContent, len(outcomes)), make([][]byte, 1+len(outcomes))
-	for i, o := range outcomes {
-		entries[i] = UnitContent{Unit: o.Unit, Digest: jobs.DigestOf(o.Bytes), Encoded: Content{Size: int64(len(o.Bytes))}}
-		parts[1+i] = o.Bytes
-	}
-	parts[0] = packHeader(entries)
-	return slices.Concat(parts...)
-}
-
-// StreamPack returns the same bytes as EncodePack. The outcomes are read when the result is read.
+// StreamPack returns a pack of at most MaxPackEntries outcomes, which are read when the result is read. A unit may occur more than once.
 func StreamPack(outcomes []UnitContent) Content {
 	parts := []Content{BytesContent(packHeader(outcomes))}
 	for _, o := range outcomes {
@@ -75,11 +55,8 @@ func packHeader(outcomes []UnitContent) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(encoded))), encoded...)
 }
 
-// DecodePack opens a pack. It reads the index alone: outcomes are verified and decoded one by one, so that one
-// that is broken costs only itself.
-func DecodePack(b []byte) (*Pack, error) { return OpenPack(bytes.NewReader(b), int64(len(b))) }
-
-// OpenPack is DecodePack for a pack of total bytes that stays in r.
+// OpenPack opens a pack of total bytes that stays in r. It reads only the index: outcomes are verified and decoded one by one, so
+// a broken one does not affect the others.
 func OpenPack(r io.ReaderAt, total int64) (*Pack, error) {
 	if total < packHead {
 		return nil, jobs.Errorf(jobs.Invalid, "pack of %d bytes", total)
@@ -125,20 +102,8 @@ func (p *Pack) add(e *gridv1.PackEntry) error {
 	return nil
 }
 
-// Outcome returns the outcome of a unit that has the digest want. The error is of kind jobs.NotFound if the
-// pack does not name it, and jobs.Corrupt if its bytes are others.
-func (p *Pack) Outcome(unit uint64, want jobs.Digest) (Outcome, error) {
-	s, err := p.OpenOutcome(unit, want)
-	if err == nil {
-		err = s.check(MaxOutcome)
-	}
-	if err != nil {
-		return Outcome{}, err
-	}
-	return s.Load()
-}
-
-// OpenOutcome is Outcome without loading the data. It verifies the digest before it returns.
+// OpenOutcome verifies and opens the outcome of a unit that has the digest want, without loading its data. The error is of kind
+// jobs.NotFound if the pack does not name it, and jobs.Corrupt if its bytes differ.
 func (p *Pack) OpenOutcome(unit uint64, want jobs.Digest) (*OutcomeStream, error) {
 	for _, e := range p.units[unit] {
 		if e.digest != want {
@@ -163,6 +128,3 @@ func (p *Pack) Digests(unit uint64) (digests []jobs.Digest) {
 	}
 	return digests
 }
-
-// Units returns the units that the pack holds outcomes of, in ascending order.
-func (p *Pack) Units() []uint64 { return slices.Sorted(maps.Keys(p.units)) }

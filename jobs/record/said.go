@@ -3,6 +3,8 @@ package record
 import (
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -38,10 +40,7 @@ type Seal struct{ Job jobs.JobID }
 // but its manifest names it in its first field.
 func JobOf(b []byte) (jobs.JobID, error) {
 	var p gridv1.Cancel
-	if err := unmarshal("record", b, &p, MaxPayload); err != nil {
-		return jobs.JobID{}, err
-	}
-	return decodeJob("record", p.GetJob())
+	return unmarshalAboutJob("record", b, &p, MaxPayload)
 }
 
 // Encode returns the receipt's payload.
@@ -86,10 +85,7 @@ func (r *Ruling) Encode() []byte {
 // one thing about a unit.
 func DecodeRuling(b []byte) (*Ruling, error) {
 	var p gridv1.Ruling
-	if err := unmarshal("ruling", b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob("ruling", p.GetJob())
+	job, err := unmarshalAboutJob("ruling", b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -116,10 +112,7 @@ func (c *Cancel) Encode() []byte { return marshal(&gridv1.Cancel{Job: c.Job[:]})
 // DecodeCancel reads a cancel's payload.
 func DecodeCancel(b []byte) (*Cancel, error) {
 	var p gridv1.Cancel
-	if err := unmarshal("cancel", b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob("cancel", p.GetJob())
+	job, err := unmarshalAboutJob("cancel", b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -132,14 +125,25 @@ func (s *Seal) Encode() []byte { return marshal(&gridv1.Seal{Job: s.Job[:]}) }
 // DecodeSeal reads a seal's payload.
 func DecodeSeal(b []byte) (*Seal, error) {
 	var p gridv1.Seal
-	if err := unmarshal("seal", b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob("seal", p.GetJob())
+	job, err := unmarshalAboutJob("seal", b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}
 	return &Seal{Job: job}, nil
+}
+
+// jobMessage is the payload of a record about one job.
+type jobMessage interface {
+	proto.Message
+	GetJob() []byte
+}
+
+// unmarshalAboutJob is unmarshal, and also returns the message's job.
+func unmarshalAboutJob(what string, b []byte, p jobMessage, limit int) (jobs.JobID, error) {
+	if err := unmarshal(what, b, p, limit); err != nil {
+		return jobs.JobID{}, err
+	}
+	return decodeJob(what, p.GetJob())
 }
 
 func decodeJob(what string, b []byte) (jobs.JobID, error) {

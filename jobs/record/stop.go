@@ -25,10 +25,7 @@ func (s *Stop) Encode() []byte { return marshal(&gridv1.StopUnits{Job: s.Job[:],
 func DecodeStop(b []byte) (*Stop, error) {
 	const what = "list of stopped units"
 	var p gridv1.StopUnits
-	if err := unmarshal(what, b, &p, MaxPayload); err != nil {
-		return nil, err
-	}
-	job, err := decodeJob(what, p.GetJob())
+	job, err := unmarshalAboutJob(what, b, &p, MaxPayload)
 	if err != nil {
 		return nil, err
 	}

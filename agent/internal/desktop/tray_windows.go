@@ -83,10 +83,8 @@ func (t *tray) look(ctx context.Context) (state, text string) {
 
 func (t *tray) serveClicks(ctx context.Context, item *systray.MenuItem, action Action) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, item.ClickedCh) {
 			return
-		case <-item.ClickedCh:
 		}
 		if message, err := action.Run(ctx, t.agent); err != nil {
 			if err := Notify(ctx, message); err != nil {

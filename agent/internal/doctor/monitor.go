@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -62,10 +63,7 @@ func watch(ctx context.Context, frequent func() []*Finding, occasional func(cont
 			update(&slow, occasional(ctx), slowDue.IsZero())
 			slowDue = time.Now().Add(peer.CheckInEvery - rand.N(peer.CheckInEvery/4))
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick:
-		}
+		await.Next(ctx, tick)
 	}
 }
 

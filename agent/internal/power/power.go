@@ -88,10 +88,7 @@ func (k *Keeper) run(ctx context.Context, inhibit Inhibitor, log *slog.Logger) {
 // await waits until Set has the given value. It returns false if ctx ends first.
 func (k *Keeper) await(ctx context.Context, awake bool) bool {
 	for k.wanted.Load() != awake && ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-k.changed:
-		}
+		await.Next(ctx, k.changed)
 	}
 	return ctx.Err() == nil
 }

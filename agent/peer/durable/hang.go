@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -21,10 +23,8 @@ var ErrHung = errors.New("its disk does not answer")
 // one small write and sync. WatchForHangs returns when ctx ends, even if a probe is still blocked.
 func (d *Disk) WatchForHangs(ctx context.Context, probe func() error) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, d.overdue) {
 			return
-		case <-d.overdue:
 		}
 		if d.Err() != nil {
 			continue

@@ -240,7 +240,7 @@ func TestRogue(t *testing.T) {
 				t.Fatalf("the victim was moved to %s", m.Address)
 			}
 		}
-		if all[0].Stats().Refused == 0 {
+		if all[0].stats.refused.Load() == 0 {
 			t.Error("nothing was refused: did the lies arrive?")
 		}
 	})
@@ -441,7 +441,7 @@ func TestTooFast(t *testing.T) {
 			p.join(g, 0)
 			time.Sleep(200 * time.Millisecond)
 		}
-		if all[0].Stats().Refused == 0 {
+		if all[0].stats.refused.Load() == 0 {
 			t.Error("no run was refused")
 		}
 		t.Logf("seen after %s", p.eventually(soon, "the last run is seen", func() bool { return top(all, g) }))

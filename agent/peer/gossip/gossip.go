@@ -288,18 +288,9 @@ func (g *Gossip) Stranger() string {
 	return address
 }
 
-// Stats counts what was ignored since New.
-type Stats struct {
-	Refused   uint64 // claims of members that did not hold
-	Malformed uint64 // wake-ups that made no sense
-	Dropped   uint64 // wake-ups that came faster than OnWake returned
-}
-
-type counters struct{ refused, malformed, dropped atomic.Uint64 }
-
-// Stats returns the counts.
-func (g *Gossip) Stats() Stats {
-	return Stats{
-		Refused: g.stats.refused.Load(), Malformed: g.stats.malformed.Load(), Dropped: g.stats.dropped.Load(),
-	}
+// counters count what was ignored since New.
+type counters struct {
+	refused   atomic.Uint64 // claims of members that did not hold
+	malformed atomic.Uint64 // wake-ups that made no sense
+	dropped   atomic.Uint64 // wake-ups that came faster than OnWake returned
 }

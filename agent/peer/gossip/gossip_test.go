@@ -346,8 +346,8 @@ func TestWakeFlood(t *testing.T) {
 		}
 		(&delegate{g: slow}).NotifyMsg([]byte("no wake-up"))
 		time.Sleep(90 * time.Second)
-		if s := slow.Stats(); s.Dropped < 200 || s.Dropped > 320 || s.Malformed != 1 || calls.Load() != 2 {
-			t.Errorf("%+v, %d calls", s, calls.Load())
+		if s := &slow.stats; s.dropped.Load() < 200 || s.dropped.Load() > 320 || s.malformed.Load() != 1 || calls.Load() != 2 {
+			t.Errorf("%d dropped, %d malformed, %d calls", s.dropped.Load(), s.malformed.Load(), calls.Load())
 		}
 		if !complete([]*Gossip{g, slow}) {
 			t.Error("a slow OnWake cost the membership")

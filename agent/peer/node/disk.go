@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 )
 
@@ -55,10 +56,8 @@ func (n *Node) awaitDisk(ctx context.Context) bool {
 	timer := time.NewTimer(backoff.Jitter(probeEvery))
 	defer timer.Stop()
 	for n.Disk() != nil {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, timer.C) {
 			return false
-		case <-timer.C:
 		}
 		n.disk.Recover(func() error { return errors.Join(n.Store.Probe(), n.Blobs.Probe(), n.announce(), n.saveSelf()) })
 		timer.Reset(backoff.Jitter(probeEvery))

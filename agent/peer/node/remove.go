@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // stoppedEvery is how often a state folder is looked at that is still in use.
@@ -24,10 +25,8 @@ func AwaitStopped(ctx context.Context, state string) error {
 		if err != nil || !runs {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, ticks) {
 			return jobs.Errorf(jobs.Unavailable, "%s is still in use: %w", state, context.Cause(ctx))
-		case <-ticks:
 		}
 	}
 }

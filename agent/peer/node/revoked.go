@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +19,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -100,31 +100,22 @@ func (n *Node) Revoke(ctx context.Context, keys []identity.Revocation) (told, of
 func (n *Node) tell(ctx context.Context, list identity.Revocations, to func(peer.Member) bool) (told, of int) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	var calls errgroup.Group
-	calls.SetLimit(maxVisits)
+	members := slices.DeleteFunc(slices.Clone(n.others()), func(m peer.Member) bool { return !to(m) })
 	var count atomic.Int64
-	for _, m := range n.others() {
-		if !to(m) {
-			continue
+	await.Each(len(members), maxVisits, func(i int) {
+		ctx, cancel := context.WithTimeout(ctx, tellTimeout)
+		defer cancel()
+		conn, err := n.Dialer.Conn(members[i].Address, members[i].ID)
+		if err == nil {
+			_, err = gridv1.NewMembersClient(conn).Revoked(ctx, list.ToProto())
 		}
-		of++
-		calls.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, tellTimeout)
-			defer cancel()
-			conn, err := n.Dialer.Conn(m.Address, m.ID)
-			if err == nil {
-				_, err = gridv1.NewMembersClient(conn).Revoked(ctx, list.ToProto())
-			}
-			if err != nil {
-				n.log.Info("cannot send the revocation list; the peer gets it at its next sync", "peer", m.ID, "err", err)
-				return nil
-			}
-			count.Add(1)
-			return nil
-		})
-	}
-	_ = calls.Wait() // there is no error
-	return int(count.Load()), of
+		if err != nil {
+			n.log.Info("cannot send the revocation list; the peer gets it at its next sync", "peer", members[i].ID, "err", err)
+			return
+		}
+		count.Add(1)
+	})
+	return int(count.Load()), len(members)
 }
 
 // Revoked takes the caller's list, if it has more, and returns the one that counts here then.

@@ -42,10 +42,8 @@ func (c *stewardChecks) take() []jobs.ShardID {
 
 func (n *Node) keepCheckingStewards(ctx context.Context) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, n.stewardChecks.due) {
 			return
-		case <-n.stewardChecks.due:
 		}
 		g := n.gossip.Load()
 		check := newStewardCheck(n.ID(), n.stewardChecks.take(), n.Members())

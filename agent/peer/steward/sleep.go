@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 )
 
@@ -31,10 +32,8 @@ func (s *Steward) Watch(ctx context.Context, woke func()) {
 	for {
 		s.look(time.Now(), woke)
 		s.takeOver(time.Now())
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, ticks) {
 			return
-		case <-ticks:
 		}
 	}
 }

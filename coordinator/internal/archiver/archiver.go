@@ -29,6 +29,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -76,12 +77,7 @@ func New(o Options) *Archiver {
 
 // Run archives jobs until ctx ends.
 func (a *Archiver) Run(ctx context.Context) {
-	for tick := time.Tick(roundEvery); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for tick := time.Tick(roundEvery); await.Next(ctx, tick); {
 		r := round{Options: a.o, members: a.o.Members(), hung: map[jobs.AgentID]bool{}}
 		for part := range slices.Chunk(append(a.dueJobs(), a.takeRecounts()...), records.MaxJobIDs) {
 			if err := r.archive(ctx, part); err != nil && ctx.Err() == nil {

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -76,12 +77,7 @@ func (f *Follower) retryIfFailed(err error) {
 // through all records again after each read error.
 func (f *Follower) catchUp(ctx context.Context) {
 	f.retryIfFailed(f.logArchive(ctx, func(job jobs.JobID) bool { return f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) }))
-	for tick := time.Tick(retryInterval); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for tick := time.Tick(retryInterval); await.Next(ctx, tick); {
 		if f.missed.Swap(false) {
 			f.retryIfFailed(errors.Join(f.logUnarchived(), f.logArchive(ctx, func(jobs.JobID) bool { return false })))
 		}
@@ -251,12 +247,7 @@ func (f *Follower) Run(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() { f.catchUp(ctx) })
 	maintained := time.Now()
-	for tick := time.Tick(pollInterval); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for tick := time.Tick(pollInterval); await.Next(ctx, tick); {
 		f.logRevocations()
 		f.logRuns(ctx)
 		if f.audit.Err() != nil || time.Since(maintained) >= maintainInterval {

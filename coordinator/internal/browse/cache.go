@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // cache shares values that own temporary files. A value is closed when it has been evicted and its last user has returned.
@@ -48,10 +49,8 @@ func (c *cache[K, V]) with(ctx context.Context, key K, open func() (V, error), u
 		}
 		return use(e.value)
 	}
-	select {
-	case <-ctx.Done():
+	if !await.Next(ctx, e.ready) {
 		return context.Cause(ctx)
-	case <-e.ready:
 	}
 	if !e.valid {
 		return c.with(ctx, key, open, use)

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -189,7 +190,7 @@ func (g *grid) compareRandom(id jobs.JobID, units, n int) {
 		if err != nil {
 			g.t.Fatal(err)
 		}
-		if _, err := pack.Outcome(unit, want.Digest()); err != nil {
+		if _, err := pack.OpenOutcome(unit, want.Digest()); err != nil {
 			g.t.Fatalf("the outcome of unit %d is not what it should be: %v", unit, err)
 		}
 	}
@@ -214,7 +215,7 @@ func (p packs) get(ctx context.Context, r *record.Report) (*record.Pack, error) 
 	if err := errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}
-	return record.DecodePack(text)
+	return record.OpenPack(bytes.NewReader(text), int64(len(text)))
 }
 
 const (

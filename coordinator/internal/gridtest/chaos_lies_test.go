@@ -15,6 +15,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -129,14 +130,14 @@ func (w *work) on(c *chaos) []*gridtest.Machine {
 // forged returns a report of an agent that lies about every unit. Two machines hold its pack.
 func (c *chaos) forged(w *work, holders ...*gridtest.Machine) records.WithChains {
 	liar := c.Identity(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn})
-	var outcomes []record.UnitOutcome
+	var outcomes []record.UnitContent
 	r := &record.Report{Job: w.ID, Author: liar.ID(), Counter: 1, Runtime: "gridtest 1", Platform: "none"}
 	for unit := range w.units {
 		o := record.Outcome{Stdout: fmt.Appendf(nil, "wrong %d\n", unit)}
-		outcomes = append(outcomes, record.UnitOutcome{Unit: unit, Bytes: o.Encode()})
+		outcomes = append(outcomes, record.UnitContent{Unit: unit, Digest: o.Digest(), Encoded: o.Stream().Encoded()})
 		r.Bundles = append(r.Bundles, record.BundleReport{Bundle: unit, Units: []record.UnitReport{{Unit: unit, Outcome: o.Digest()}}})
 	}
-	pack := record.EncodePack(outcomes)
+	pack := testenv.Must(record.StreamPack(outcomes).Bytes())
 	r.Pack = jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}
 	offer := records.WithChains{
 		Record: records.Record{Envelope: record.Sign(record.TypeReport, r.Encode(), liar.Key)}, Chains: [][][]byte{liar.Chain},

@@ -34,7 +34,7 @@ type forger struct {
 func (f *forger) forge(change func(*record.Report)) records.WithChains {
 	f.g.T.Helper()
 	outcome := record.Outcome{Stdout: []byte("forged\n")}
-	pack := record.EncodePack([]record.UnitOutcome{{Unit: 1, Bytes: outcome.Encode()}})
+	pack := testenv.Must(record.StreamPack([]record.UnitContent{{Unit: 1, Digest: outcome.Digest(), Encoded: outcome.Stream().Encoded()}}).Bytes())
 	r := &record.Report{
 		Job: f.j.ID, Author: f.v.Identity.ID(), Counter: uint64(time.Now().UnixNano()), Runtime: "villain 1", Platform: "none",
 		Pack:    jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))},

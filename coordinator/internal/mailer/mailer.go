@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/grace"
 	"idlegrid/coordinator/internal/mailrelay"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -104,10 +105,8 @@ func (m *Mailer) Run(ctx context.Context) {
 			}
 			m.send(ctx, batch)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, tick) {
 			return
-		case <-tick:
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -39,12 +40,7 @@ type Service struct {
 func (s *Service) Run(ctx context.Context) {
 	ticks := time.Tick(seedCheckEvery)
 	attempts := map[jobs.JobID]*restart{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks:
-		}
+	for await.Next(ctx, ticks) {
 		for _, id := range s.Unseeded() {
 			if job, err := s.Node.Store.Job(id); err == nil && s.Node.Store.IsRunnable(id) && !job.Control().Held {
 				s.Node.WakeForJob(job, 0)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // claims are the records that some fetch is pulling now. The zero value has none.
@@ -48,9 +49,7 @@ func (c *claims) await(ctx context.Context, ids []jobs.Digest) {
 		if released == nil {
 			continue
 		}
-		select {
-		case <-released:
-		case <-ctx.Done():
+		if !await.Next(ctx, released) {
 			return
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
@@ -140,12 +141,7 @@ func (s *Seeder) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	earlier := idsOf(s.o.Store.RunnableJobs())
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks:
-		}
+	for await.Next(ctx, ticks) {
 		live := s.o.Store.RunnableJobs()
 		current := idsOf(live)
 		s.forget(current)

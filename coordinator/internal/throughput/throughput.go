@@ -24,6 +24,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -99,10 +100,8 @@ func (g *Gatherer) Run(ctx context.Context) {
 		} else if g.o.Watched != nil && g.o.Watched() {
 			g.gather(ctx, noTurn)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, ticks) {
 			return
-		case <-ticks:
 		}
 	}
 }

@@ -42,14 +42,6 @@ func (p *Policy) Setting(key string) (Setting, bool) {
 	return p.Settings[i], true
 }
 
-// Where returns the layer and, unless it is the built-in one, file and line.
-func (s Setting) Where() string {
-	if s.File == "" {
-		return string(s.Layer)
-	}
-	return fmt.Sprintf("%s, %s", s.Layer, Position(s.File, s.Line))
-}
-
 // Position formats where a value is set: file:line, or a registry key, which has line 0.
 func Position(file string, line int) string {
 	if line == 0 {

@@ -45,7 +45,7 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("got %+v", p.Values)
 	}
 	for _, s := range p.Settings {
-		if s.Layer != BuiltIn || s.Lock != "" || s.Where() != "built in" {
+		if s.Layer != BuiltIn || s.Lock != "" || s.File != "" {
 			t.Errorf("%+v is not built in", s)
 		}
 	}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"encoding/xml"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -30,7 +31,8 @@ func TestRegistryValues(t *testing.T) {
 			got = err.Error()
 		} else {
 			s, _ := merge([]*layer{l}).Setting(c.key)
-			got = s.Value + " (" + s.Where() + ") " + s.Lock
+			where := strings.TrimSuffix(fmt.Sprintf("%s, %s", s.Layer, Position(s.File, s.Line)), ", ")
+			got = s.Value + " (" + where + ") " + s.Lock
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s = %v: got %q, want %q", c.name, c.value, got, c.want)

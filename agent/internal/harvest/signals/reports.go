@@ -116,9 +116,7 @@ func (r *reports) ask(ctx context.Context, stream grpc.BidiStreamingServer[gridv
 		if err := stream.Send(&gridv1.SessionAsk{Closely: yes}); err != nil {
 			return
 		}
-		select {
-		case <-turned:
-		case <-ctx.Done():
+		if !await.Next(ctx, turned) {
 			return
 		}
 	}

@@ -63,13 +63,13 @@ func stream(g *gridtest.Grid, j *gridtest.Job, dir string) (visited []uint64, st
 }
 
 func TestStreamDoesNotWaitForAnIntactPackWithoutTheResult(t *testing.T) {
-	for name, pack := range map[string][]byte{"not a pack": []byte("garbage"), "an empty pack": record.EncodePack(nil)} {
+	for name, pack := range map[string][]byte{"not a pack": []byte("garbage"), "an empty pack": testenv.Must(record.StreamPack(nil).Bytes())} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 2, func(g *gridtest.Grid) {
 				g.Work(gridtest.Takes(time.Minute))
 				j, liar := g.Submit(2), g.Identity(identity.Grant{Role: peer.Agent, Class: peer.Office})
 				for _, m := range g.Agents {
-					m.Offer(agent.Allotment{})
+					m.SetAllotment(agent.Allotment{})
 				}
 				report := record.Report{
 					Job: j.ID, Author: liar.ID(), Counter: 1, Runtime: "r", Platform: "p",

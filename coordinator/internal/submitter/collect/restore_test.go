@@ -15,13 +15,13 @@ import (
 func TestSavedResultsDoNotRunAgainUnderNewStewards(t *testing.T) {
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		for _, m := range g.Agents {
-			m.Offer(agent.Allotment{})
+			m.SetAllotment(agent.Allotment{})
 		}
 		g.Work(gridtest.Takes(time.Minute))
 		j := g.Submit(12)
 		stewards := g.Coordinator.Stewards(j)
 		for _, m := range stewards {
-			m.Offer(agent.Allotment{Slots: gridtest.Slots})
+			m.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 		}
 		var background sync.WaitGroup
 		background.Go(func() {
@@ -37,7 +37,7 @@ func TestSavedResultsDoNotRunAgainUnderNewStewards(t *testing.T) {
 			if slices.Contains(stewards, m) {
 				background.Go(m.Cut)
 			} else {
-				m.Offer(agent.Allotment{Slots: gridtest.Slots})
+				m.SetAllotment(agent.Allotment{Slots: gridtest.Slots})
 			}
 		}
 		background.Wait()

@@ -7,6 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -42,10 +43,8 @@ func (d *delivery) preventMail(ctx context.Context) (finish func(error)) {
 // sendHeartbeats returns whether the login is known to get mails. It ends early if the login gets none.
 func sendHeartbeats(ctx context.Context, j *job.Job) (known bool) {
 	for tick := time.Tick(heartbeatEvery); ; {
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, tick) {
 			return known
-		case <-tick:
 		}
 		subscribed, err := j.Client().ReportDelivery(ctx, j.Runs(), gridv1.MailStage_MAIL_STAGE_UNSPECIFIED)
 		if err != nil {

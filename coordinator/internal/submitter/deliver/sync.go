@@ -17,7 +17,7 @@ func (d *delivery) needsSync() bool {
 	return d.options.Sync || d.Steps.Seal != SealNever && d.Complete()
 }
 
-// sync flushes all that the delivery has written, except the collected files, which results.Folder.Collect has flushed.
+// sync flushes all that the delivery has written, except the collected files, which userfolder.Collect has flushed.
 func (d *delivery) sync(_ context.Context, folder *results.Folder) error {
 	if !d.needsSync() {
 		return nil

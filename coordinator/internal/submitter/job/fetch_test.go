@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // packs is a job whose units a test sets by hand. No peer is asked for a pack that it has not added.
@@ -47,7 +48,7 @@ func (p *packs) addFiles(names ...string) {
 	for _, name := range names {
 		o.Files = append(o.Files, record.File{Path: name})
 	}
-	p.add(o.Digest(), record.EncodePack([]record.UnitOutcome{{Unit: uint64(len(p.units)), Bytes: o.Encode()}}))
+	p.add(o.Digest(), packOf(o, uint64(len(p.units))))
 }
 
 func (p *packs) open(dir string) *results.Folder {
@@ -83,7 +84,7 @@ func TestRecomputedOutcomeReplacesALostOne(t *testing.T) {
 	p.report(p.Authority.Agent(), record.Outcome{Stdout: []byte("lost")}, []byte("gone"), 0)
 	p.look(1)
 	lost, again := p.units[0], record.Outcome{Stdout: []byte("again")}
-	pack := record.EncodePack([]record.UnitOutcome{{Bytes: again.Encode()}})
+	pack := packOf(again, 0)
 	p.report(p.Authority.Agent(), again, pack, 0)
 	p.add(again.Digest(), pack)
 	for ruled, want := range map[bool]jobs.Digest{false: again.Digest(), true: {}} {
@@ -108,7 +109,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	bad("another file or folder")
 	p.addFiles(strings.Repeat("n", 1000))
 	bad("name too long")
-	p.add(jobs.Digest{1}, record.EncodePack(nil))
+	p.add(jobs.Digest{1}, packOf(record.Outcome{}))
 	bad("no outcome")
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{2}, Size: 5}}})
 	bad(download.ErrHoldersOff.Error())
@@ -190,7 +191,7 @@ func (p *packs) look(n uint64) {
 func TestPackThatGaveAnother(t *testing.T) {
 	p := newPacks(t)
 	outcome := record.Outcome{Stdout: []byte("the same")}
-	pack := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: outcome.Encode()}, {Unit: 1, Bytes: outcome.Encode()}})
+	pack := packOf(outcome, 0, 1)
 	p.report(p.Authority.Agent(), outcome, []byte("gone"), 0)
 	p.look(1)
 	gone := p.units[0].From
@@ -217,7 +218,7 @@ func TestWhatWasSeenStays(t *testing.T) {
 	var seen jobs.Digest
 	for _, by := range []*identity.Identity{first, late} {
 		outcome := record.Outcome{Stdout: []byte(by.ID().String())}
-		pack := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: outcome.Encode()}})
+		pack := packOf(outcome, 0)
 		p.report(by, outcome, pack, 0)
 		p.add(outcome.Digest(), pack)
 		p.look(1)
@@ -241,7 +242,7 @@ func TestWhatWasSeenStays(t *testing.T) {
 func TestOtherPackWithTheSameOutcome(t *testing.T) {
 	p := newPacks(t)
 	outcome := record.Outcome{Stdout: []byte("the same")}
-	pack := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: outcome.Encode()}})
+	pack := packOf(outcome, 0)
 	p.report(p.Authority.Agent(), outcome, pack, 0)
 	p.report(p.Authority.Agent(), outcome, []byte("gone"), 0, 1)
 	p.report(p.Authority.Agent(), outcome, []byte("gone, too"), 0)
@@ -276,4 +277,13 @@ func TestEvictedResultsPointToTheEarlierDownload(t *testing.T) {
 	if rows := folder.Rows(); rows.At(1).Absence != results.Evicted || rows.At(2).Absence != results.Offline {
 		t.Errorf("%+v, %+v", rows.At(1), rows.At(2))
 	}
+}
+
+// packOf returns a pack in which some units have the same outcome.
+func packOf(o record.Outcome, units ...uint64) []byte {
+	var list []record.UnitContent
+	for _, unit := range units {
+		list = append(list, record.UnitContent{Unit: unit, Digest: o.Digest(), Encoded: o.Stream().Encoded()})
+	}
+	return testenv.Must(record.StreamPack(list).Bytes())
 }

@@ -82,7 +82,7 @@ func (c *changedJob) finish(run records.Job, index uint64, text string) {
 	if text == "" {
 		report.Failure = jobs.Failure{Kind: jobs.FailureTrap, Text: "bad"}
 	}
-	c.AddReport(run, c.Authority.Agent(), c.AddPack(run, record.EncodePack([]record.UnitOutcome{{Unit: index, Bytes: outcome.Encode()}})), report)
+	c.AddReport(run, c.Authority.Agent(), c.AddPack(run, packOf(outcome, index)), report)
 }
 
 // read returns the output of each unit, or else its status and reason.

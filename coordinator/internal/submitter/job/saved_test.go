@@ -65,7 +65,7 @@ func TestARulingDecidesWithoutTheReports(t *testing.T) {
 
 func TestASavedResultGivesWayOnlyToAResultThatCanBeRead(t *testing.T) {
 	saved, other := record.Outcome{Stdout: []byte("saved")}, record.Outcome{Stdout: []byte("other")}
-	sound := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: other.Encode()}})
+	sound := packOf(other, 0)
 	for name, test := range map[string]struct {
 		pack            []byte
 		refuses, defers bool

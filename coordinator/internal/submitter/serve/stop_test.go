@@ -19,7 +19,7 @@ func TestUnitThatIsStoppedBetweenAttemptsKeepsItsFailure(t *testing.T) {
 		})
 		submitted := g.Submit(1, func(m *manifest.Manifest) { m.Retries, m.Timeout = 2, time.Hour })
 		time.Sleep(3 * time.Minute)
-		g.Agents[0].Offer(agent.Allotment{GiveBack: true})
+		g.Agents[0].SetAllotment(agent.Allotment{GiveBack: true})
 		time.Sleep(time.Minute)
 		client, err := g.User.Connect()
 		if err != nil {

@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 )
 
@@ -259,10 +260,8 @@ func followUnit(ctx context.Context, con *console.Console, g *gridclient.Client,
 		} else if first {
 			con.Infof("waiting for output of unit %d", u.number)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Next(ctx, tick) {
 			return context.Cause(ctx)
-		case <-tick:
 		}
 	}
 }

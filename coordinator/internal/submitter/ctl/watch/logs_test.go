@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -25,7 +26,7 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 		o := record.Outcome{Stdout: []byte(text)}
 		from := ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{9}, Size: 9}, Attempt: uint32(i)} // No peer has it.
 		if text != "" {
-			from.Pack = c.AddPack(run, record.EncodePack([]record.UnitOutcome{{Bytes: o.Encode()}}))
+			from.Pack = c.AddPack(run, testenv.Must(record.StreamPack([]record.UnitContent{{Digest: o.Digest(), Encoded: o.Stream().Encoded()}}).Bytes()))
 		}
 		tries = append(tries, ledger.Try{Outcome: o.Digest(), From: from})
 	}

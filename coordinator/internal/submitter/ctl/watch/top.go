@@ -24,6 +24,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 type topOptions struct {
@@ -88,10 +89,7 @@ func printTop(ctx context.Context, con *console.Console, poll func(context.Conte
 		if err := s.print(all.of(l.jobs)); err != nil || n == max(o.looks, 1) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-ticks:
-		}
+		await.Next(ctx, ticks)
 	}
 }
 

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
@@ -19,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/sleepers"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -139,15 +138,7 @@ func New(conn *connection.Conn, jobs *catalog.Catalog, waker *sleepers.Waker) *T
 // Statuses asks for the state of all jobs.
 func (t *Tracker) Statuses(ctx context.Context, list []records.Job) []Status {
 	all := make([]Status, len(list))
-	var group errgroup.Group
-	group.SetLimit(parallelJobs)
-	for i, job := range list {
-		group.Go(func() error {
-			all[i] = t.Status(ctx, job)
-			return nil
-		})
-	}
-	_ = group.Wait() // there is no error
+	await.Each(len(list), parallelJobs, func(i int) { all[i] = t.Status(ctx, list[i]) })
 	unheard := func(s Status) bool { return s.told && t.Ended(s.Job, s.Expires) == "" }
 	if slices.ContainsFunc(all, unheard) && t.jobs.RefreshJobs(ctx, list...) == nil {
 		for i := range all {
@@ -165,15 +156,9 @@ func (t *Tracker) Status(ctx context.Context, job records.Job) Status {
 		Units: m.Units, Created: m.Created, Expires: m.Expires, Submitter: m.Submitter.String(),
 	}
 	shards := make([]standing, m.Shards())
-	var group errgroup.Group
-	group.SetLimit(parallelShards)
-	for n := range shards {
-		group.Go(func() error {
-			shards[n] = t.standing(ctx, jobs.ShardID{Job: job.ID, Shard: uint32(n)}) // a job's shards are a uint32
-			return nil
-		})
-	}
-	_ = group.Wait() // there is no error
+	await.Each(len(shards), parallelShards, func(n int) {
+		shards[n] = t.standing(ctx, jobs.ShardID{Job: job.ID, Shard: uint32(n)}) // a job's shards are a uint32
+	})
 	s.add(shards)
 	if t.holdIfStranded(job, &s); !s.Stranded {
 		s.Undecided = t.undecided(job, shards)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
@@ -18,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
 	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/record"
 )
 
@@ -82,15 +82,7 @@ func (p *Publisher) Publish(ctx context.Context, job records.Job, typ string, pa
 // push offers a record to peers.
 func (p *Publisher) push(ctx context.Context, to []peer.Member, offer records.WithChains) (t Delivery) {
 	errs := make([]error, len(to))
-	var group errgroup.Group
-	group.SetLimit(parallelTold)
-	for i, m := range to {
-		group.Go(func() error {
-			errs[i] = p.pushTo(ctx, m, offer)
-			return nil
-		})
-	}
-	_ = group.Wait() // there is no error
+	await.Each(len(to), parallelTold, func(i int) { errs[i] = p.pushTo(ctx, to[i], offer) })
 	for i, m := range to {
 		switch {
 		case errs[i] != nil:
