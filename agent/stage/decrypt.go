@@ -34,7 +34,6 @@ type ConfidentialOptions struct {
 	Fetch  Fetch // stores the job's ciphertexts and public packages in Dir
 	// Scratch is the folder for decrypted files. They never enter Dir, from which peers could get them.
 	Scratch string
-	Compact bool // opens the plan with plan.OpenCompact
 }
 
 // OpenConfidential is OpenPlan for an encrypted job. The text of an *executor.UnusableError may reveal the job's content. The
@@ -46,11 +45,7 @@ func OpenConfidential(ctx context.Context, o ConfidentialOptions) (*Confidential
 			return err
 		}
 		c.Key = c.job.Key
-		open := plan.Open
-		if o.Compact {
-			open = plan.OpenCompact
-		}
-		c.Plan, err = open(c.job.Manifest, c.job.Reader(read))
+		c.Plan, err = plan.Open(c.job.Manifest, c.job.Reader(read))
 		return err
 	})
 }

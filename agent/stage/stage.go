@@ -41,17 +41,8 @@ type Environments interface {
 
 // OpenPlan fetches and reads a job's plan. If the job itself is malformed, the error is an *executor.UnusableError.
 func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (p *plan.Plan, err error) {
-	return openPlan(ctx, m, fetch, plan.Open)
-}
-
-// OpenCompactPlan is OpenPlan with plan.OpenCompact.
-func OpenCompactPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Plan, error) {
-	return openPlan(ctx, m, fetch, plan.OpenCompact)
-}
-
-func openPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch, open func(*manifest.Manifest, plan.ReadBlob) (*plan.Plan, error)) (p *plan.Plan, err error) {
 	err = withReader(ctx, fetch, func(read plan.ReadBlob) (err error) {
-		p, err = open(m, read)
+		p, err = plan.Open(m, read)
 		return err
 	})
 	return p, err

@@ -70,7 +70,7 @@ func TestInstalledPackagesAreFetchedOnDemand(t *testing.T) {
 	build := uploadtest.Build(uploadtest.Recipe(t.TempDir(), ""))
 	m := build.Manifest
 	m.Platforms = []string{jobs.Platform()}
-	p := &plan.Plan{Contents: &plan.Contents{Manifest: m, Inputs: []manifest.Input{{
+	p := &plan.Plan{Contents: &plan.Contents{Manifest: m, Listed: []manifest.Input{{
 		Path: manifest.PackageFolder(jobs.Platform()) + "00000/tool.conda", Role: manifest.RolePackage, Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1},
 	}}}}
 	for _, isInstalled := range []installed{false, true} {

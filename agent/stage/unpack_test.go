@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,7 +52,7 @@ func TestUnpacking(t *testing.T) {
 	})
 	expectFile := func(i int) {
 		t.Helper()
-		path, err := fetch(t.Context(), p.Inputs[i].Blob)
+		path, err := fetch(t.Context(), slices.Collect(p.AllInputs())[i].Blob)
 		must(t, err)
 		if data, err := os.ReadFile(path); string(data) != fmt.Sprintf("file %02d", i) {
 			t.Errorf("file %d is %q, %v", i, data, err)
@@ -61,7 +62,7 @@ func TestUnpacking(t *testing.T) {
 	expectFile(3)
 
 	// A damaged pack is fetched again.
-	pack := p.Ranges(p.Inputs[4].Blob)[0].Blob
+	pack := p.Ranges(slices.Collect(p.AllInputs())[4].Blob)[0].Blob
 	path, err := dir.Path(pack.Digest)
 	must(t, err)
 	must(t, os.WriteFile(path, make([]byte, pack.Size), 0o600))
@@ -70,7 +71,7 @@ func TestUnpacking(t *testing.T) {
 	// A job that only names the digest of another job's file does not get it.
 	secret := jobs.Blob{Digest: jobs.DigestOf([]byte("secret!")), Size: 7}
 	must(t, dir.Put(blobs.For(jobs.JobID{9}), secret, strings.NewReader("secret!")))
-	named := p.Inputs[5].Blob.Digest
+	named := slices.Collect(p.AllInputs())[5].Blob.Digest
 	p, err = plan.Open(build.Manifest, func(b jobs.Blob) ([]byte, error) {
 		data, err := build.ReadBlob(b)
 		return bytes.ReplaceAll(data, named[:], secret.Digest[:]), err
@@ -132,7 +133,7 @@ func TestSplitFileIsJoinedOnce(t *testing.T) {
 		var units sync.WaitGroup
 		for range 3 {
 			units.Go(func() {
-				path, fetchErr := fetch(t.Context(), p.Inputs[0].Blob)
+				path, fetchErr := fetch(t.Context(), slices.Collect(p.AllInputs())[0].Blob)
 				if data, err := os.ReadFile(path); fetchErr != nil || string(data) != want {
 					t.Errorf("the file is %q: %v, %v", data, fetchErr, err)
 				}
@@ -152,7 +153,7 @@ func TestMissingPartIsNotTheJobsFault(t *testing.T) {
 	defer dir.Close()
 	for _, kind := range []jobs.ErrorKind{jobs.Unavailable, jobs.Corrupt} {
 		fault := jobs.Errorf(kind, "no part")
-		_, err = stage.Unpacking(p, dir, jobs.JobID{1}, func(context.Context, jobs.Blob) (string, error) { return "", fault })(t.Context(), p.Inputs[0].Blob)
+		_, err = stage.Unpacking(p, dir, jobs.JobID{1}, func(context.Context, jobs.Blob) (string, error) { return "", fault })(t.Context(), slices.Collect(p.AllInputs())[0].Blob)
 		if _, unusable := errors.AsType[*executor.UnusableError](err); unusable || !errors.Is(err, fault) {
 			t.Errorf("%v: %v", kind, err)
 		}

@@ -62,7 +62,7 @@ func Open(public *manifest.Manifest, reader ed25519.PrivateKey, read plan.ReadBl
 		return nil, err
 	}
 	j := &Job{parts: map[jobs.Blob][]jobs.Blob{}, listed: map[jobs.Blob]bool{}}
-	for _, in := range list.Inputs {
+	for _, in := range list.Listed {
 		j.listed[in.Blob] = true
 	}
 	if err := j.decode(encoded); err != nil {

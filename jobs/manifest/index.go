@@ -57,8 +57,6 @@ type Range struct {
 //
 // The entries stay encoded, because every agent that runs a job holds its index.
 type Index struct {
-	Inputs []Input // sorted by path; nil after OpenIndex
-
 	encoded []byte
 	starts  []uint32    // of the entries in encoded
 	data    []jobs.Blob // the input list's entries with RoleData
@@ -100,23 +98,10 @@ func (x *Index) Ranges(file jobs.Blob) []Range {
 	return nil
 }
 
-// DecodeIndex reads the index of a job with the given input list.
+// OpenIndex reads the index of a job with the given input list. It keeps encoded, which must not change afterwards.
 //
 // Only the list proves that the submitter had a blob. An entry must therefore be in the list, or lie in blobs that are, and
 // a reader must check such an entry's digest against those bytes. Otherwise a digest would give access to another job's file.
-func DecodeIndex(encoded []byte, list []Input) (*Index, error) {
-	x, err := OpenIndex(bytes.Clone(encoded), list)
-	if err != nil {
-		return nil, err
-	}
-	x.Inputs = make([]Input, x.Len())
-	for i := range x.Inputs {
-		x.Inputs[i] = x.At(i)
-	}
-	return x, nil
-}
-
-// OpenIndex is DecodeIndex, but leaves Inputs nil. It keeps encoded, which must not change afterwards.
 func OpenIndex(encoded []byte, list []Input) (*Index, error) {
 	if len(encoded) > MaxIndex {
 		return nil, jobs.Errorf(jobs.Invalid, "index of %d bytes, at most %d are allowed", len(encoded), MaxIndex)

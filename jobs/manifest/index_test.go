@@ -98,7 +98,7 @@ func FuzzDecodeTable(f *testing.F) {
 	}
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if table, err := DecodeTable(data); err == nil && table.Check(&Manifest{}) == nil && len(table.Row(table.Units()-1)) != len(table.Columns) {
+		if table, err := OpenTable(data); err == nil && table.Check(&Manifest{}) == nil && len(table.Row(table.Units()-1)) != len(table.Columns) {
 			t.Errorf("the last unit of %v lacks values", table)
 		}
 	})
@@ -129,7 +129,7 @@ func TestIndexNamesOnlyTheJobsOwnBytes(t *testing.T) {
 		entry.Parts, entry.Offset = c.parts, c.offset
 		encoded, err := appendEntry(nil, entry)
 		require(t, err)
-		if _, err := DecodeIndex(encoded, list); (err == nil) != c.valid {
+		if _, err := OpenIndex(encoded, list); (err == nil) != c.valid {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -153,11 +153,12 @@ func FuzzDecodeIndex(f *testing.F) {
 	require(f, err)
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, encoded []byte) {
-		index, err := DecodeIndex(encoded, []Input{{Blob: data, Role: RoleData}})
+		index, err := OpenIndex(encoded, []Input{{Blob: data, Role: RoleData}})
 		if err != nil {
 			return
 		}
-		for _, in := range index.Inputs {
+		for i := range index.Len() {
+			in := index.At(i)
 			ranges := index.Ranges(in.Blob)
 			if ranges == nil && in.Blob != data {
 				t.Errorf("%s is nowhere", in.Path)

@@ -21,7 +21,7 @@ func TestDecodeSubset(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		table, err := DecodeTable(data)
+		table, err := OpenTable(data)
 		if (err != nil) != (c.want == nil) || err == nil && (!slices.Equal(table.Subset, c.want) || !slices.Equal(skipsOf(c.want), c.skips)) {
 			t.Errorf("skips %v: %+v, %v", c.skips, table, err)
 		}
@@ -34,7 +34,7 @@ func TestStoredSubsetGuardIsNotAColumn(t *testing.T) {
 		Skips:   skipsOf([]uint64{1}),
 	})
 	require(t, err)
-	if table, err := DecodeTable(data); err != nil || len(table.Columns) != 1 || !slices.Equal(table.Subset, []uint64{1}) {
+	if table, err := OpenTable(data); err != nil || len(table.Columns) != 1 || !slices.Equal(table.Subset, []uint64{1}) {
 		t.Errorf("got %+v, %v", table, err)
 	}
 }

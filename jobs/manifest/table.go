@@ -166,7 +166,7 @@ func (t *Table) Check(m *Manifest) error {
 	return nil
 }
 
-// Encode returns the table's canonical bytes. It refuses a table that DecodeTable would refuse.
+// Encode returns the table's canonical bytes. It refuses a table that OpenTable would refuse.
 func (t *Table) Encode() ([]byte, error) { return t.EncodeWithin(MaxPackedTable) }
 
 // EncodeWithin is Encode with a lower limit of bytes.
@@ -190,22 +190,8 @@ func (t *Table) EncodeWithin(limit int) ([]byte, error) {
 	return marshal(p)
 }
 
-// DecodeTable reads a table and checks its bounds.
-func DecodeTable(b []byte) (*Table, error) {
-	t, err := OpenTable(b)
-	if err != nil {
-		return nil, err
-	}
-	t.Groups = make(map[string][]string, len(t.encodedGroups))
-	for name := range t.encodedGroups {
-		t.Groups[name], _ = t.group(name)
-	}
-	t.encodedGroups = nil
-	return t, nil
-}
-
-// OpenTable is DecodeTable, but leaves Groups nil, and Files decodes a group when it is needed. It keeps b, which must not change
-// afterwards.
+// OpenTable reads a table and checks its bounds. It leaves Groups nil, and Files decodes a group when it is needed. It keeps b, which
+// must not change afterwards.
 func OpenTable(b []byte) (*Table, error) {
 	if err := checkTableSize(len(b), MaxPackedTable); err != nil {
 		return nil, err

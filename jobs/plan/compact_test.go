@@ -67,9 +67,9 @@ func TestCompactPlanHasTheSameUnits(t *testing.T) {
 		want, err := plan.Open(plain.Manifest, plain.ReadBlob)
 		check(t, err)
 		packed := packedBuild(t, spec)
-		got, err := plan.OpenCompact(packed.Manifest, packed.ViewBlob)
+		got, err := plan.Open(packed.Manifest, packed.ReadBlob)
 		check(t, err)
-		if got.Inputs != nil || got.Identity != want.Identity || !slices.Equal(slices.Collect(got.AllInputs()), want.Inputs) || !slices.Equal(got.Shared(), want.Shared()) {
+		if got.Identity != want.Identity || !slices.Equal(slices.Collect(got.AllInputs()), want.Listed) || !slices.Equal(got.Shared(), want.Shared()) {
 			t.Errorf("%s: the inputs or the identity differ", name)
 		}
 		for n := range plain.Manifest.Units {
@@ -94,7 +94,7 @@ func TestEachFileTakesLittleMemory(t *testing.T) {
 	expect("a build", before, 380)
 
 	before = testenv.LiveHeap()
-	p, err := plan.OpenCompact(build.Manifest, build.ReadBlob)
+	p, err := plan.Open(build.Manifest, build.ReadBlob)
 	check(t, err)
 	expect("a compact plan", before, 170)
 	runtime.KeepAlive([]any{spec, build, p})

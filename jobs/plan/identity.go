@@ -31,7 +31,7 @@ func (c *Contents) identity() (jobs.Digest, error) {
 			m.Program = jobs.Blob{Digest: jobs.DigestOf(nil)}
 		}
 	}
-	if m.IsPacked() || slices.ContainsFunc(c.Inputs, func(in manifest.Input) bool { return ignored(in) || in.CompanionOf != "" }) {
+	if m.IsPacked() || slices.ContainsFunc(c.Listed, func(in manifest.Input) bool { return ignored(in) || in.CompanionOf != "" }) {
 		var err error
 		if m.Inputs, err = manifest.SequenceIdentity(c.AllInputs(), ignored); err != nil {
 			return jobs.Digest{}, err

@@ -12,9 +12,9 @@ func TestAddingWindowsKeepsTheSeeds(t *testing.T) {
 	identity := func(content string, platforms ...string) jobs.Digest {
 		c := Contents{Manifest: &manifest.Manifest{Runtime: manifest.RuntimeNative, Program: blob([]byte("a")), MinVersion: 1, SuccessCodes: []uint32{0}, Platforms: platforms}}
 		for _, p := range platforms {
-			c.Inputs = append(c.Inputs, manifest.Input{Path: manifest.PackageFolder(p) + "00000/a.conda", Blob: blob([]byte(content)), Role: manifest.RolePackage})
+			c.Listed = append(c.Listed, manifest.Input{Path: manifest.PackageFolder(p) + "00000/a.conda", Blob: blob([]byte(content)), Role: manifest.RolePackage})
 		}
-		list, err := manifest.EncodeInputs(c.Inputs)
+		list, err := manifest.EncodeInputs(c.Listed)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,9 +39,9 @@ func TestImportedModulesKeepTheSeeds(t *testing.T) {
 		c := Contents{Manifest: &manifest.Manifest{Runtime: manifest.RuntimeNative, Program: blob, MinVersion: 1, SuccessCodes: []uint32{0}}}
 		for _, in := range inputs {
 			in.Blob = blob
-			c.Inputs = append(c.Inputs, in)
+			c.Listed = append(c.Listed, in)
 		}
-		list, err := manifest.EncodeInputs(c.Inputs)
+		list, err := manifest.EncodeInputs(c.Listed)
 		if len(inputs) > 0 {
 			c.Manifest.Inputs = jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
 		}

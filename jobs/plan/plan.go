@@ -15,22 +15,17 @@ import (
 // ReadBlob returns the bytes of a blob of the job.
 type ReadBlob func(jobs.Blob) ([]byte, error)
 
-type (
-	indexReader func(encoded []byte, list []manifest.Input) (*manifest.Index, error)
-	tableReader func(encoded []byte) (*manifest.Table, error)
-)
-
 // Contents lists a job's files. Unlike a Plan it needs only the input list, and works for jobs that this version cannot run.
 type Contents struct {
 	Manifest *manifest.Manifest
-	Inputs   []manifest.Input // in every role, sorted by path; OpenCompact may leave it nil, so prefer AllInputs
+	// Listed is the job's input list. If its inputs are packed, that names blobs rather than files; see AllInputs.
+	Listed []manifest.Input
 
-	stored []manifest.Input // the input list, which differs from Inputs if they come from index
 	index  *manifest.Index  // nil: every input is a blob
 	common []manifest.Input // the entries of index that all units need
 }
 
-// List reads a job's input list, which for a job with packed inputs names blobs rather than files. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
+// List reads a job's input list. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
 func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 	c := &Contents{Manifest: m}
 	if m.Inputs.IsZero() {
@@ -40,19 +35,14 @@ func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list of inputs: %w", err)
 	}
-	if c.Inputs, err = manifest.DecodeInputs(data); err != nil {
+	if c.Listed, err = manifest.DecodeInputs(data); err != nil {
 		return nil, err
 	}
-	c.stored = c.Inputs
 	return c, nil
 }
 
-// ListFiles is List, but gives the job's files even if they are packed.
+// ListFiles is List, but also reads the index of packed files. It keeps the bytes that read returns.
 func ListFiles(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
-	return listFiles(m, read, manifest.DecodeIndex)
-}
-
-func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Contents, error) {
 	if m.IsEncrypted() {
 		return nil, jobs.Errorf(jobs.Denied, "job %s is confidential, and its files are encrypted", m.Name)
 	}
@@ -68,10 +58,9 @@ func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Con
 	if err != nil {
 		return nil, fmt.Errorf("index of inputs: %w", err)
 	}
-	if c.index, err = readIndex(data, c.stored); err != nil {
+	if c.index, err = manifest.OpenIndex(data, c.Listed); err != nil {
 		return nil, err
 	}
-	c.Inputs = c.index.Inputs
 	for in := range c.AllInputs() {
 		if c.Manifest.RoleOf(in) != manifest.RolePerUnit {
 			c.common = append(c.common, in)
@@ -82,8 +71,8 @@ func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Con
 
 // AllInputs yields the inputs in every role, sorted by path.
 func (c *Contents) AllInputs() iter.Seq[manifest.Input] {
-	if !c.isCompact() {
-		return slices.Values(c.Inputs)
+	if c.index == nil {
+		return slices.Values(c.Listed)
 	}
 	return func(yield func(manifest.Input) bool) {
 		for i := range c.index.Len() {
@@ -94,22 +83,19 @@ func (c *Contents) AllInputs() iter.Seq[manifest.Input] {
 	}
 }
 
-// isCompact reports whether only the index has the inputs.
-func (c *Contents) isCompact() bool { return c.index != nil && c.Inputs == nil }
-
 // input returns the input at a position of AllInputs.
 func (c *Contents) input(position int) manifest.Input {
-	if c.isCompact() {
+	if c.index != nil {
 		return c.index.At(position)
 	}
-	return c.Inputs[position]
+	return c.Listed[position]
 }
 
 func (c *Contents) find(path string) (position int, found bool) {
-	if c.isCompact() {
+	if c.index != nil {
 		return c.index.Find(path)
 	}
-	return slices.BinarySearchFunc(c.Inputs, path, func(in manifest.Input, path string) int { return strings.Compare(in.Path, path) })
+	return slices.BinarySearchFunc(c.Listed, path, func(in manifest.Input, path string) int { return strings.Compare(in.Path, path) })
 }
 
 // Ranges returns where the bytes of a packed or split input are. It returns nil for a blob that is stored as it is.
@@ -123,11 +109,7 @@ func (c *Contents) Ranges(file jobs.Blob) []manifest.Range {
 // AllBlobs returns every blob of the job once, those that the manifest itself names first.
 func (c *Contents) AllBlobs() []jobs.Blob {
 	all := c.Manifest.Blobs()
-	listed := c.Inputs
-	if c.index != nil {
-		listed = c.stored
-	}
-	for _, in := range listed {
+	for _, in := range c.Listed {
 		all = append(all, in.Blob)
 	}
 	seen := make(map[jobs.Blob]bool, len(all))
@@ -148,7 +130,7 @@ func (c *Contents) Packages(platform string) []manifest.Input {
 
 // withRole returns inputs in a role other than manifest.RolePerUnit.
 func (c *Contents) withRole(role manifest.Role, prefix string) (found []manifest.Input) {
-	inputs := c.Inputs
+	inputs := c.Listed
 	if c.index != nil {
 		inputs = c.common
 	}
@@ -180,19 +162,10 @@ type lookup struct {
 // IsShared reports whether every unit needs a blob.
 func (p *Plan) IsShared(b jobs.Blob) bool { return p.lookup != nil && p.lookup.shared[b] }
 
-// Open reads a job's input list and unit table. It wraps the errors of read.
+// Open reads a job's input list and unit table. It wraps the errors of read. It keeps the bytes that read returns, and decodes a unit's
+// files only when they are needed.
 func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
-	return open(m, read, manifest.DecodeIndex, manifest.DecodeTable)
-}
-
-// OpenCompact is Open with half the memory for a job with many files. It keeps the bytes that read returns, and decodes a unit's
-// files when they are needed. The plan of a job with packed inputs has no Inputs: use AllInputs.
-func OpenCompact(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
-	return open(m, read, manifest.OpenIndex, manifest.OpenTable)
-}
-
-func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable tableReader) (*Plan, error) {
-	contents, err := listFiles(m, read, readIndex)
+	contents, err := ListFiles(m, read)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +191,7 @@ func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable 
 	if p.Identity, err = contents.identity(); err != nil {
 		return nil, err
 	}
-	if err := p.loadTable(read, readTable); err != nil {
+	if err := p.loadTable(read); err != nil {
 		return nil, err
 	}
 	switch {
@@ -233,7 +206,7 @@ func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable 
 	return p, nil
 }
 
-func (p *Plan) loadTable(read ReadBlob, readTable tableReader) error {
+func (p *Plan) loadTable(read ReadBlob) error {
 	found := p.withRole(manifest.RoleTable, "")
 	if len(found) == 0 {
 		return nil
@@ -245,6 +218,6 @@ func (p *Plan) loadTable(read ReadBlob, readTable tableReader) error {
 	if err != nil {
 		return fmt.Errorf("unit table: %w", err)
 	}
-	p.table, err = readTable(data)
+	p.table, err = manifest.OpenTable(data)
 	return err
 }

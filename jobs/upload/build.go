@@ -1,7 +1,6 @@
 package upload
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"io"
 	"path/filepath"
@@ -33,14 +32,8 @@ type Build struct {
 // ID returns the job's ID.
 func (b *Build) ID() jobs.JobID { return jobs.JobID(jobs.DigestOf(b.Payload)) }
 
-// ReadBlob returns the bytes of one of the job's blobs.
+// ReadBlob returns the bytes of one of the job's blobs. The caller must not change them.
 func (b *Build) ReadBlob(blob jobs.Blob) ([]byte, error) {
-	data, err := b.ViewBlob(blob)
-	return bytes.Clone(data), err
-}
-
-// ViewBlob is ReadBlob for a caller that does not modify the bytes. It saves a copy of the index and the unit table.
-func (b *Build) ViewBlob(blob jobs.Blob) ([]byte, error) {
 	i := slices.IndexFunc(b.Files, func(f File) bool { return f.Blob == blob })
 	if i < 0 {
 		return nil, jobs.Errorf(jobs.NotFound, "the job has no blob %s", blob)

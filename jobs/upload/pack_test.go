@@ -34,7 +34,7 @@ func indexOf(t testing.TB, b *upload.Build) (encoded []byte, list []manifest.Inp
 	require(t, err)
 	encoded, err = b.ReadBlob(list[slices.IndexFunc(list, func(in manifest.Input) bool { return in.Role == manifest.RoleIndex })].Blob)
 	require(t, err)
-	index, err = manifest.DecodeIndex(encoded, list)
+	index, err = manifest.OpenIndex(encoded, list)
 	require(t, err)
 	return encoded, list, index
 }
@@ -64,10 +64,10 @@ func TestPackedFilesKeepTheirBytesAndIdentity(t *testing.T) {
 	packed, err := plain.Pack()
 	require(t, err)
 	_, list, index := indexOf(t, packed)
-	if plain.Manifest.IsPacked() || !packed.Manifest.IsPacked() || !slices.Equal(index.Inputs, plain.Inputs) || len(list) > 30 {
+	if plain.Manifest.IsPacked() || !packed.Manifest.IsPacked() || !slices.Equal(entriesOf(index), plain.Inputs) || len(list) > 30 {
 		t.Fatalf("features %v and %v, %d blobs", plain.Manifest.Features, packed.Manifest.Features, len(list))
 	}
-	if identity, err := manifest.SequenceIdentity(slices.Values(index.Inputs), func(manifest.Input) bool { return false }); err != nil || identity != plain.Manifest.Inputs {
+	if identity, err := manifest.SequenceIdentity(slices.Values(entriesOf(index)), func(manifest.Input) bool { return false }); err != nil || identity != plain.Manifest.Inputs {
 		t.Errorf("packing changes the seeds: %v, %v", identity, err)
 	}
 	stored := map[jobs.Blob][]byte{}
@@ -77,7 +77,7 @@ func TestPackedFilesKeepTheirBytesAndIdentity(t *testing.T) {
 			t.Errorf("blob %s has other bytes", f.Blob)
 		}
 	}
-	for _, in := range index.Inputs {
+	for _, in := range entriesOf(index) {
 		got, ok := stored[in.Blob]
 		if r := index.Ranges(in.Blob); r != nil {
 			got, ok = stored[r[0].Blob][r[0].Offset:][:r[0].Size], true
@@ -133,8 +133,8 @@ func TestMoreFilesThanAListHolds(t *testing.T) {
 	r := uploadtest.AddUnitFiles(uploadtest.Recipe(dir, ""), "*.csv")
 	r.Job.Features = []string{manifest.FeatureReuse}
 	build := uploadtest.Build(r)
-	if _, list, index := indexOf(t, build); len(index.Inputs) != manifest.MaxInputs+1 || len(list) > 100 {
-		t.Errorf("%d files in %d blobs", len(index.Inputs), len(list))
+	if _, list, index := indexOf(t, build); len(entriesOf(index)) != manifest.MaxInputs+1 || len(list) > 100 {
+		t.Errorf("%d files in %d blobs", len(entriesOf(index)), len(list))
 	}
 	subset, err := build.Subset([]uint64{7}, map[string]bool{"00007.csv": true})
 	require(t, err)
@@ -172,7 +172,7 @@ func TestPacksOfPerUnitFilesAreMarked(t *testing.T) {
 	packed, err := buildSmall(smallProject(t)).Pack()
 	require(t, err)
 	_, list, index := indexOf(t, packed)
-	for _, in := range index.Inputs {
+	for _, in := range entriesOf(index) {
 		holder := in.Blob
 		if ranges := index.Ranges(in.Blob); ranges != nil {
 			holder = ranges[0].Blob
@@ -226,4 +226,11 @@ func require(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func entriesOf(x *manifest.Index) (inputs []manifest.Input) {
+	for i := range x.Len() {
+		inputs = append(inputs, x.At(i))
+	}
+	return inputs
 }

@@ -42,5 +42,5 @@ func (b *Build) table() (*manifest.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	return manifest.DecodeTable(data)
+	return manifest.OpenTable(data)
 }

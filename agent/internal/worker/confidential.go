@@ -34,7 +34,7 @@ func (w *Worker) loadConfidential(ctx context.Context, job records.Job, fetch st
 		return p, jobs.Errorf(jobs.Unsupported, "this agent has no folder for decrypted files")
 	}
 	p.secret, err = stage.OpenConfidential(ctx, stage.ConfidentialOptions{
-		ID: job.ID, Public: job.Manifest, Reader: w.o.Author.Key, Dir: w.o.Storage.Dir, Fetch: fetch, Scratch: w.o.Storage.Scratch, Compact: true,
+		ID: job.ID, Public: job.Manifest, Reader: w.o.Author.Key, Dir: w.o.Storage.Dir, Fetch: fetch, Scratch: w.o.Storage.Scratch,
 	})
 	if _, unusable := errors.AsType[*executor.UnusableError](err); unusable && p.secret.Key == nil {
 		w.log.Warn("cannot open a confidential job", "job", job.ID, "err", err) // Without the key, the report cannot carry the reason.

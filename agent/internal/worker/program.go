@@ -165,7 +165,7 @@ func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefo
 		return w.loadConfidential(ctx, job, fetch)
 	}
 	p := &loadedProgram{}
-	plan, err := stage.OpenCompactPlan(ctx, job.Manifest, fetch)
+	plan, err := stage.OpenPlan(ctx, job.Manifest, fetch)
 	if err == nil {
 		environments, _ := w.o.Runner.(stage.Environments)
 		p.Job, err = w.loadPlan(ctx, environments, plan, stage.Unpacking(plan, dir, job.ID, fetch))

@@ -80,7 +80,7 @@ func TestPackedFilesReachTheExecutor(t *testing.T) {
 			fetch := func(_ context.Context, b jobs.Blob) (string, error) {
 				return a.Dir.Path(a.Put(job.ID, files[b.Digest]).Digest)
 			}
-			plan, err := stage.OpenCompactPlan(t.Context(), m, fetch)
+			plan, err := stage.OpenPlan(t.Context(), m, fetch)
 			a.Must(err)
 			staged, err := stage.Load(t.Context(), nil, plan, fetch)
 			a.Must(err)

@@ -224,7 +224,7 @@ func (s *Service) named(m *manifest.Manifest, listed bool) (map[jobs.Blob]string
 	if err != nil {
 		return nil, err
 	}
-	for _, i := range contents.Inputs {
+	for _, i := range contents.Listed {
 		all[i.Blob] = fmt.Sprintf("input %q", i.Path)
 	}
 	return all, nil

@@ -117,7 +117,7 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 		case err != nil:
 			f.addProblem(err)
 		default:
-			f.Inputs = contents.Inputs
+			f.Inputs = slices.Collect(contents.AllInputs())
 		}
 	}
 	var failed []failedUnit
@@ -160,7 +160,7 @@ func listInputs(m *manifest.Manifest, read plan.ReadBlob) (*plan.Contents, error
 		return in.Role == manifest.RoleIndex && in.Blob.Size > manifest.MaxInputList/2
 	}
 	contents, err := plan.List(m, read)
-	if err != nil || !m.IsPacked() || slices.ContainsFunc(contents.Inputs, isLargeIndex) {
+	if err != nil || !m.IsPacked() || slices.ContainsFunc(contents.Listed, isLargeIndex) {
 		return contents, err
 	}
 	return plan.ListFiles(m, read)

@@ -33,8 +33,8 @@ func TestWebUIListsPackedFilesUnlessTheIndexIsLarge(t *testing.T) {
 		check(err)
 		contents, err := listInputs(build.Manifest, build.ReadBlob)
 		check(err)
-		if listed := slices.ContainsFunc(contents.Inputs, manifest.Input.IsUserFile); listed != wantListed || !build.Manifest.IsPacked() {
-			t.Errorf("%d files: listed %t, in %d entries", files, listed, len(contents.Inputs))
+		if listed := slices.ContainsFunc(slices.Collect(contents.AllInputs()), manifest.Input.IsUserFile); listed != wantListed || !build.Manifest.IsPacked() {
+			t.Errorf("%d files: listed %t, in %d entries", files, listed, len(slices.Collect(contents.AllInputs())))
 		}
 	}
 }

@@ -328,7 +328,7 @@ func (s *Seeder) named(job records.Job, fresh bool) ([]jobs.Blob, []manifest.Inp
 	if err != nil {
 		return nil, nil, err
 	}
-	return contents.AllBlobs(), contents.Inputs, nil
+	return contents.AllBlobs(), contents.Listed, nil
 }
 
 // push gives the manifest to agents and returns how many have it; one is enough, the others hear of it from

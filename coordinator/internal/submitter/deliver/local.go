@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -36,7 +37,7 @@ func (c Cached) Fill(ctx context.Context, sink collect.Sink, _ collect.Options) 
 
 // Inputs implements Source.
 func (c Cached) Inputs(context.Context) ([]manifest.Input, error) {
-	return c.Selection.Plan.Inputs, nil
+	return slices.Collect(c.Selection.Plan.AllInputs()), nil
 }
 
 // inOneRound lets fill put results into a sink and set their rows.
@@ -117,7 +118,7 @@ func (l *Local) Fill(ctx context.Context, sink collect.Sink, _ collect.Options) 
 
 // Inputs implements Source.
 func (l *Local) Inputs(context.Context) ([]manifest.Input, error) {
-	return l.Job.Staged.Plan.Inputs, nil
+	return slices.Collect(l.Job.Staged.Plan.AllInputs()), nil
 }
 
 // findMissing sets the rows of the units that need not run, and returns the others.

@@ -71,7 +71,7 @@ func TestSourcedScriptsThatLookPrivate(t *testing.T) {
 			want = "sent"
 		}
 		if got := verdict(d); got != want || len(d.Contents(nil).Files) != 2 {
-			t.Errorf("%s with %q: %s, with %+v", c.name, c.keys, got, d.Entries)
+			t.Errorf("%s with %q: %s, with %+v", c.name, c.keys, got, d.files)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestPasswordsInEveryLanguage(t *testing.T) {
 		for text, want := range map[string]string{c.password: "--accept-risk " + c.other, strings.ReplaceAll(c.password, "hunter2", ""): "sent"} {
 			inFolderWith(t, map[string]string{c.main: c.code, c.other: text})
 			if d := prepared(t, ofYAML(c.keys)); verdict(d) != want || len(d.Contents(nil).Files) != 2 {
-				t.Errorf("%s with %q: %s, with %+v", c.other, text, verdict(d), d.Entries)
+				t.Errorf("%s with %q: %s, with %+v", c.other, text, verdict(d), d.files)
 			}
 		}
 	}

@@ -7,33 +7,82 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unique"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
-	"idlegrid/coordinator/internal/submitter/draft/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs/upload"
 )
 
-// Contents describes the entries that are sent with a build of the job, which may be a subset. If it is nil, all units count.
-func (d *Draft) Contents(build *upload.Build) sent.Job {
-	entries := d.Entries
-	if build != nil && build.Manifest.Units != d.Spec.Job.Units {
-		entries = d.sentEntries(build)
+// listContents sets files and, with the unsent things, missing and Review.
+func (d *Draft) listContents(withUnsent bool) (err error) {
+	if d.files = d.sentFiles(nil); !withUnsent {
+		return nil
 	}
-	j := sent.Job{Files: make([]sent.File, 0, len(entries)), Variables: []string{}, Folders: []string{}, Group: d.GroupName(), Open: d.open}
-	languages := languagesOf(d.Spec)
-	for _, e := range entries {
-		switch {
-		case !e.Sent:
-		case e.Kind == unsent.Folder:
-			j.Folders = append(j.Folders, e.Path)
-		case e.Kind == unsent.Variable:
-			j.Variables = append(j.Variables, e.Path)
-		default:
-			j.Files = append(j.Files, sent.File{
-				Path: e.Path, Bytes: e.Bytes, Reason: e.Reason, Named: e.Origin == jobfile.Named, Language: languages[e.Path], Concern: e.Concern,
-			})
+	if d.missing, err = d.findUnsent(); err == nil {
+		_, d.Review.Mentioned = d.Missing()
+	}
+	return err
+}
+
+// sentFiles lists the files that are sent with a build of the job; see jobfile.Spec.Sources.
+func (d *Draft) sentFiles(build *upload.Build) []sent.File {
+	files, folder, languages := make([]sent.File, 0, len(d.Spec.Inputs)+len(d.Spec.UnitInputs)), os.DirFS(d.Spec.Dir), languagesOf(d.Spec)
+	for source := range d.Spec.Sources(build) {
+		if wheel, isCopy := d.software.wheels[source.Path]; isCopy {
+			files = append(files, contentsOf(wheel)...)
+			continue
+		}
+		f := sent.File{Path: source.Path, Bytes: source.Size, Reason: unique.Make(source.Reason).Value(), Named: source.Origin == jobfile.Named}
+		if path.Base(f.Path) != "desktop.ini" && winpath.IsHidden(folder, f.Path) { // Explorer writes that file.
+			f.Concern = "it is hidden"
+		}
+		if d.line != nil {
+			d.line.explain(&f, source.Entry)
+		}
+		files = append(files, f)
+	}
+	if d.line != nil {
+		files = append(files, d.line.unlistedValueFiles(files)...)
+	}
+	for i := range files {
+		files[i].Language = languages[files[i].Path]
+	}
+	slices.SortFunc(files, func(a, b sent.File) int { return strings.Compare(a.Path, b.Path) })
+	return files
+}
+
+// withoutFiles returns those of some folders that have none of the files.
+func withoutFiles(names []string, files []sent.File) []string {
+	hasFiles := map[string]bool{}
+	for _, f := range files {
+		folders.AddWithParents(hasFiles, path.Dir(f.Path))
+	}
+	return slices.DeleteFunc(append([]string{}, names...), func(name string) bool { return hasFiles[name] })
+}
+
+// NamedFolders returns the folders that the job names, and sends without files.
+func (d *Draft) NamedFolders() []string {
+	return slices.DeleteFunc(withoutFiles(d.Spec.Job.Folders, d.files), func(name string) bool { return slices.Contains(d.Spec.SelectedFolders, name) })
+}
+
+// Contents describes all that is sent with a build of the job, which may be a subset. If it is nil, all units count. The caller must not
+// change the files.
+func (d *Draft) Contents(build *upload.Build) sent.Job {
+	j := sent.Job{Files: d.files, Variables: []string{}, Group: d.GroupName(), Open: d.open}
+	if build != nil && build.Manifest.Units != d.Spec.Job.Units {
+		j.Files = d.sentFiles(build)
+	}
+	j.Folders = withoutFiles(d.Spec.Job.Folders, j.Files)
+	for _, v := range d.Spec.Job.Env {
+		if function, isFunction := strings.CutPrefix(v.Name, calls.FunctionPrefix); isFunction {
+			v.Name = strings.TrimRight(function, "%") + "()"
+		}
+		if !jobfile.IsPlaceholder(v.Value) {
+			j.Variables = append(j.Variables, v.Name)
 		}
 	}
 	j.Secrets = sent.SecretsIn(commandAndValues(d.Spec), "the command or its values")

@@ -11,10 +11,8 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
-	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
-	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs/manifest"
 )
@@ -86,24 +84,20 @@ func (l *Line) Listed() sent.Job {
 }
 
 // explain replaces the reason of a listed file by that from the command line. entry is the one in inputs that sends the file.
-func (l *Line) explain(e *Entry, entry string) {
-	if cause, isKnown := l.Causes[e.Path]; isKnown && (cause.Origin != jobfile.Added || entry == e.Path) {
-		e.Reason, e.Origin = cause.Reason, cause.Origin
-	} else if e.Path == l.PipedFile {
-		e.Path = "standard input"
+func (l *Line) explain(f *sent.File, entry string) {
+	if cause, isKnown := l.Causes[f.Path]; isKnown && (cause.Origin != jobfile.Added || entry == f.Path) {
+		f.Reason, f.Named = cause.Reason, cause.Origin == jobfile.Named
+	} else if f.Path == l.PipedFile {
+		f.Path = "standard input"
 	}
 }
 
-// valueFileEntries returns the files of values that are not among some entries. Several do not count as named, because the user's shell may
-// have expanded a glob.
-func (l *Line) valueFileEntries(files []Entry) (others []Entry) {
-	origin := jobfile.Named
-	if len(l.ValueFiles) > 1 {
-		origin = jobfile.Matched
-	}
+// unlistedValueFiles returns the files of values that are not among some files. Several do not count as named, because the user's shell
+// may have expanded a glob.
+func (l *Line) unlistedValueFiles(files []sent.File) (others []sent.File) {
 	for name, size := range l.ValueFiles {
-		if !slices.ContainsFunc(files, func(e Entry) bool { return e.Path == name }) {
-			others = append(others, Entry{Path: name, Kind: unsent.File, Reason: "its lines are the units' values", Sent: true, Origin: origin, Bytes: size})
+		if !slices.ContainsFunc(files, func(f sent.File) bool { return f.Path == name }) {
+			others = append(others, sent.File{Path: name, Bytes: size, Reason: "its lines are the units' values", Named: len(l.ValueFiles) == 1})
 		}
 	}
 	return others
@@ -129,15 +123,9 @@ func (l *Line) exclusionWarning(files []sent.File) string {
 	return fmt.Sprintf("the job includes %s, which the command excludes: folders and globs are sent whole, so name only the files that it needs", sent.List(found))
 }
 
-// labelWarning returns a warning if some of LabelFolders have no entry with their files, or "".
-func (l *Line) labelWarning(entries []Entry) string {
-	hasFiles := map[string]bool{}
-	for _, e := range entries {
-		if e.Sent && e.Kind == unsent.File {
-			folders.AddWithParents(hasFiles, path.Dir(e.Path))
-		}
-	}
-	lacking := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(l.LabelFolders))), func(name string) bool { return hasFiles[name] })
+// labelWarning returns a warning if some of LabelFolders have none of the files, or "".
+func (l *Line) labelWarning(files []sent.File) string {
+	lacking := withoutFiles(slices.Compact(slices.Sorted(slices.Values(l.LabelFolders))), files)
 	if len(lacking) == 0 {
 		return ""
 	}

@@ -2,7 +2,6 @@ package draft
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -37,7 +36,7 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		}
 	}
 	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s), SharesUnitFiles: m.SharesUnitFiles()}
-	review.Marks, review.Folders = s.Marks(), slices.Sorted(maps.Keys(s.FolderReasons))
+	review.Marks, review.Folders = s.Marks(), s.SelectedFolders
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ const (
 	Submit  Purpose = iota
 	RunHere         // on this machine
 	Check           // The packages are solved, but not downloaded.
-	Save            // Only the entries and the Line's definition are needed.
+	Save            // Only the contents and the Line's definition are needed.
 )
 
 // Options configure Prepare. Only Notify is required.
@@ -60,10 +60,10 @@ type Options struct {
 	Folder FolderOptions
 	// CountPrograms asks how many PCs of a group, or of the grid, have some programs. Without it, the user's software is not examined.
 	CountPrograms func(group string, programs []string) (map[string]tools.Count, error)
-	// SkipUnsent leaves out the entries that are not sent, for a caller whose job.yaml only wraps the user's code.
+	// SkipUnsent leaves out the search for things that are not sent, for a caller whose job.yaml only wraps the user's code.
 	SkipUnsent bool
-	// OnEntries is called when the entries are complete, before the slow work on the packages.
-	OnEntries func()
+	// OnFiles is called when the files are chosen, before the slow work on the packages.
+	OnFiles func()
 }
 
 func (o *Options) downloads() bool { return o.Purpose == Submit || o.Purpose == RunHere }
@@ -94,11 +94,11 @@ func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
 			return err
 		}
 	}
-	if err := Interruptibly(ctx, func() error { return d.listEntries(!o.SkipUnsent) }); err != nil {
+	if err := Interruptibly(ctx, func() error { return d.listContents(!o.SkipUnsent) }); err != nil {
 		return err
 	}
-	if o.OnEntries != nil {
-		o.OnEntries()
+	if o.OnFiles != nil {
+		o.OnFiles()
 	}
 	d.Adviser.Group, d.Adviser.Offered = d.GroupName(), d.others.Unsent
 	if d.reportNotes(o.Notify); o.Purpose == Save {
@@ -193,7 +193,7 @@ func (d *Draft) reportNotes(notify func(notice.Notice)) {
 		notify(notice.Infof("%s", line))
 	}
 	if d.line != nil && len(d.line.LabelFolders) > 0 {
-		notify(notice.Interpretation.Newf("%s", d.line.labelWarning(d.Entries)))
+		notify(notice.Interpretation.Newf("%s", d.line.labelWarning(d.files)))
 	}
 	for _, note := range d.Spec.Notes {
 		notify(notice.Interpretation.Newf("%s", note))

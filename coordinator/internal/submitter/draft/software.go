@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
-	"idlegrid/coordinator/internal/submitter/draft/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -74,10 +74,10 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", dir), "--replace overwrites it")
 	}
 	d.software.before, d.software.wheels = d.Spec, map[string]pythonenv.Wheel{}
-	d.Entries = d.sentEntries(nil)
+	d.files = d.sentFiles(nil)
 	for _, wheel := range choice.Python.Wheels {
 		d.software.wheels[path.Join(dir, wheel.Name)] = wheel
-		d.Entries = append(d.Entries, contentsOf(wheel)...)
+		d.files = append(d.files, contentsOf(wheel)...)
 	}
 	if purpose == Save { // A job that was saved earlier may name these files, so a refusal must leave them as they are.
 		if err := RefuseToSave(d.Contents(nil), d.accepted); err != nil {
@@ -103,15 +103,15 @@ func (d *Draft) usePackages(list jobfile.PackageList) error {
 }
 
 // contentsOf lists the files of a copied package. They stand for its wheel, because the user has not chosen them.
-func contentsOf(wheel pythonenv.Wheel) (entries []Entry) {
+func contentsOf(wheel pythonenv.Wheel) (files []sent.File) {
 	for name, size := range wheel.Files {
-		e := Entry{Path: wheel.Name + "/" + name, Kind: unsent.File, Reason: "in your installed package " + wheel.Project, Sent: true, Bytes: size}
+		f := sent.File{Path: wheel.Name + "/" + name, Reason: "in your installed package " + wheel.Project, Bytes: size}
 		if wheel.Editable && !slices.Contains([]string{".py", ".pyi", ".typed"}, path.Ext(name)) {
-			e.Concern = "it is data in an editable install"
+			f.Concern = "it is data in an editable install"
 		}
-		entries = append(entries, e)
+		files = append(files, f)
 	}
-	return entries
+	return files
 }
 
 func (d *Draft) softwareOptions(notify func(notice.Notice), count func(string, []string) (map[string]tools.Count, error)) software.Options {

@@ -5,8 +5,6 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/draft"
-	"idlegrid/coordinator/internal/submitter/draft/jobfile"
-	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/reuse"
@@ -61,13 +59,7 @@ func Select(ctx context.Context, client *gridclient.Client, build *upload.Build,
 
 // ProjectOf returns the value of SelectOptions.Project for a draft and its build.
 func ProjectOf(d *draft.Draft, build *upload.Build) *reuse.Project {
-	project := &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: provenance.UserStore()}
-	for _, e := range d.Entries {
-		if e.Kind == unsent.Folder && e.Origin == jobfile.Named {
-			project.NamedFolders = append(project.NamedFolders, e.Path)
-		}
-	}
-	return project
+	return &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: provenance.UserStore(), NamedFolders: d.NamedFolders()}
 }
 
 // CheckCurrent refuses a job that was opened by its name, if the user's last submission of that name reused all its results and so

@@ -37,7 +37,7 @@ func (j *Job) Parameters(ctx context.Context) (results.Parameters, error) {
 // Inputs returns the list of the job's input files, including those of reused units.
 func (j *Job) Inputs(ctx context.Context) ([]manifest.Input, error) {
 	if j.reuse != nil {
-		return j.reuse.Plan.Inputs, nil
+		return slices.Collect(j.reuse.Plan.AllInputs()), nil
 	}
 	p, err := j.fetchPlan(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (j *Job) fetchPlan(ctx context.Context) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.OpenCompact(m, read)
+	return plan.Open(m, read)
 }
 
 // MissingFileError means that no peer supplied one of the job's own files.

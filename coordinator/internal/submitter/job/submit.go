@@ -179,7 +179,7 @@ func (s *submission) open(id jobs.JobID) error {
 	s.Job = newJob(s.client, run, Options{Notify: s.options.Notify})
 	s.Job.reuse = s.Selection
 	if s.Selection == nil {
-		if p, err := plan.OpenCompact(s.Build.Manifest, s.Build.ViewBlob); err == nil { // Otherwise Parameters fetches it.
+		if p, err := plan.Open(s.Build.Manifest, s.Build.ReadBlob); err == nil { // Otherwise Parameters fetches it.
 			s.Job.parameters = p
 		}
 	}

@@ -72,7 +72,7 @@ func (j *Job) Label(replace bool) (label results.Job, err error) {
 		label.ID, err = reuse.Fingerprint(p)
 		return label, err
 	}
-	for _, in := range p.Inputs {
+	for in := range p.AllInputs() {
 		if in.Imported {
 			label.ID = jobs.DigestOf(fmt.Appendf(label.ID[:], "%s\x00%s", in.Path, in.Blob.Digest))
 		}

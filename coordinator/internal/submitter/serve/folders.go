@@ -17,10 +17,7 @@ func selectFolders(start header, path string) (foldersEvent, error) {
 		job.Scripts = append(job.Scripts, folders.Code{Text: script.Text})
 	}
 	selection := folders.Select(job)
-	e := foldersEvent{header: start, Folders: []string{}, Listed: selection.Listed}
-	for _, folder := range selection.Folders {
-		e.Folders = append(e.Folders, folder.Path)
-	}
+	e := foldersEvent{header: start, Folders: append([]string{}, selection.Folders...), Listed: selection.Listed}
 	if selection.Omitted != "" {
 		e.Warning = folders.LimitWarning(selection.Omitted)
 	}

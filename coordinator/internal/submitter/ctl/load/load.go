@@ -127,7 +127,7 @@ func Prepare(ctx context.Context, con *console.Console, login *logins.Login, s S
 		}
 	}
 	if purpose == draft.Check {
-		o.OnEntries = con.EnableDetails
+		o.OnFiles = con.EnableDetails
 	}
 	o.Ask = func(question string) (bool, error) { return con.AskDespitePipe(ctx, console.Clean(question), false) }
 	return draft.Prepare(ctx, s.Source, o)

@@ -188,7 +188,7 @@ func (v *describeView) addInputs(ctx context.Context, j *job.Job) error {
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // The caller's message already names the list.
 	}
-	v.inputs, v.Manifest.Inputs = contents.Inputs, []contentView{}
+	v.inputs, v.Manifest.Inputs = slices.Collect(contents.AllInputs()), []contentView{}
 	for _, in := range v.inputs {
 		c := content(in.Blob)
 		c.Path = in.Path

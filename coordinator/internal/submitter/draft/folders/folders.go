@@ -68,11 +68,6 @@ const (
 	Other
 )
 
-// String returns a phrase for users.
-func (r Reason) String() string {
-	return [...]string{"mentioned by the job", "an empty folder of the inputs", "an empty folder", "in a mentioned folder", "in the job's folder"}[r]
-}
-
 // Folder is a selected folder.
 type Folder struct {
 	Path   string
@@ -81,8 +76,8 @@ type Folder struct {
 
 // Selection is the result of Select.
 type Selection struct {
-	// Folders are sorted by path. They omit Job.Named, and the folders that exist because of their files or subfolders.
-	Folders []Folder
+	// Folders are sorted. They omit Job.Named, and the folders that exist because of their files or subfolders.
+	Folders []string
 	// Omitted is the first folder for which there was no room, or "".
 	Omitted string
 	// Listed has the folders on whose entries the selection depends.
@@ -247,22 +242,22 @@ const searchFactor = 4
 func (s *selector) fit() {
 	s.found = slices.DeleteFunc(s.found, func(f Folder) bool { return s.HasInputs[f.Path] })
 	slices.SortStableFunc(s.found, func(a, b Folder) int { return cmp.Compare(a.Reason, b.Reason) })
-	kept, isSeen, room := map[string]Folder{}, map[string]bool{}, s.Room
+	kept, isSeen, room := map[string]bool{}, map[string]bool{}, s.Room
 	for _, f := range s.found {
 		if isSeen[f.Path] || s.isNamed[f.Path] {
 			continue
 		}
 		isSeen[f.Path] = true
 		parent := path.Dir(f.Path)
-		if _, isKept := kept[parent]; isKept { // The folder implies its parent.
+		if kept[parent] { // The folder implies its parent.
 			room += Size(parent)
 		}
 		if room -= Size(f.Path); room < 0 {
 			s.Omitted = f.Path
 			break
 		}
-		kept[f.Path] = f
+		kept[f.Path] = true
 		delete(kept, parent)
 	}
-	s.Folders = slices.SortedFunc(maps.Values(kept), func(a, b Folder) int { return strings.Compare(a.Path, b.Path) })
+	s.Folders = slices.Sorted(maps.Keys(kept))
 }

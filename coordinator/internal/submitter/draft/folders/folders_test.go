@@ -23,12 +23,6 @@ func treeOf(names string) fstest.MapFS {
 	return tree
 }
 
-func pathsOf(s Selection) (paths []string) {
-	for _, f := range s.Folders {
-		paths = append(paths, f.Path)
-	}
-	return paths
-}
 
 func scriptsOf(code string) []Code {
 	if code == "" {
@@ -113,7 +107,7 @@ func TestSelect(t *testing.T) {
 				return Untouched
 			},
 		})
-		if text := strings.Join(pathsOf(got), "|"); text != c.want || got.Omitted != "" {
+		if text := strings.Join(got.Folders, "|"); text != c.want || got.Omitted != "" {
 			t.Errorf("%s: got %q, omitted %q, want %q", name, text, got.Omitted, c.want)
 		}
 	}
@@ -124,7 +118,7 @@ func TestFoldersOfUnitsAreNotListed(t *testing.T) {
 	j := Job{FS: treeOf("subjects/s1/a.nii|subjects/s1/out/|subjects/s2/a.nii|subjects/other/x"), Room: MaxBytes}
 	j.Values = [][]string{{"subjects/s1", "subjects/s2"}}
 	j.HasInputs = map[string]bool{"subjects": true, "subjects/s1": true, "subjects/s2": true}
-	if got := pathsOf(Select(j)); !slices.Equal(got, []string{"subjects/s1/out"}) {
+	if got := Select(j).Folders; !slices.Equal(got, []string{"subjects/s1/out"}) {
 		t.Errorf("got %q", got)
 	}
 }
@@ -135,7 +129,7 @@ func TestLimit(t *testing.T) {
 		tree[fmt.Sprintf("big/s%040d", i)] = &fstest.MapFile{Mode: fs.ModeDir}
 	}
 	got := Select(Job{FS: tree, Command: Code{"cd big figures", "cd big figures"}, AddsEmptyOnes: true, Room: MaxBytes})
-	paths, bytes := pathsOf(got), 0
+	paths, bytes := got.Folders, 0
 	for _, name := range paths {
 		bytes += Size(name)
 	}
@@ -152,7 +146,7 @@ func FuzzSelect(f *testing.F) {
 	f.Add("mkdir -p 'c d'/$1\xff", "\xff/")
 	tree := treeOf("a/b/x|c d/|.e/")
 	f.Fuzz(func(t *testing.T, code, value string) {
-		for _, name := range pathsOf(Select(Job{FS: tree, Command: Code{code, code}, Scripts: scriptsOf(code), Values: [][]string{{value}}, Room: MaxBytes})) {
+		for _, name := range Select(Job{FS: tree, Command: Code{code, code}, Scripts: scriptsOf(code), Values: [][]string{{value}}, Room: MaxBytes}).Folders {
 			if !isFolder(tree, name) || name == "." {
 				t.Errorf("selected %q", name)
 			}
@@ -162,11 +156,11 @@ func FuzzSelect(f *testing.F) {
 
 func TestOthersExistEvenIfTheJobCreatesThem(t *testing.T) {
 	job := Job{FS: treeOf("res/a/1.txt|x/y/z/"), Scripts: scriptsOf(`os.makedirs("res/a")`), Others: []string{"res", "res/a", "x", "x/y", "x/y/z"}, Room: 100}
-	if got := Select(job); strings.Join(pathsOf(got), " ") != "res/a x/y/z" || got.Omitted != "" {
+	if got := Select(job); strings.Join(got.Folders, " ") != "res/a x/y/z" || got.Omitted != "" {
 		t.Errorf("got %+v", got)
 	}
 	job.Room = Size("res/a") + Size("x/y")
-	if got := Select(job); strings.Join(pathsOf(got), " ") != "res/a x/y" || got.Omitted != "x/y/z" {
+	if got := Select(job); strings.Join(got.Folders, " ") != "res/a x/y" || got.Omitted != "x/y/z" {
 		t.Errorf("with little room: %+v", got)
 	}
 }

@@ -75,12 +75,8 @@ func (l *folderLoader) selectFolders(job folders.Job) {
 	if selection.Omitted != "" {
 		l.note("%s", folders.LimitWarning(selection.Omitted))
 	}
-	l.spec.FolderReasons = map[string]string{}
-	for _, f := range selection.Folders {
-		if manifest.IsValidPath(f.Path) {
-			j.Folders, l.spec.FolderReasons[f.Path] = append(j.Folders, f.Path), f.Reason.String()
-		}
-	}
+	l.spec.SelectedFolders = slices.DeleteFunc(selection.Folders, func(name string) bool { return !manifest.IsValidPath(name) })
+	j.Folders = append(j.Folders, l.spec.SelectedFolders...)
 	slices.Sort(j.Folders)
 }
 

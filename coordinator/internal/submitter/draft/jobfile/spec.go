@@ -30,8 +30,8 @@ type Spec struct {
 	Scripts []string
 	// Results are the folders of results that an input's ** has skipped.
 	Results []string
-	// FolderReasons has a phrase for each of Job.Folders that job.yaml does not name, such as "mentioned by the job".
-	FolderReasons map[string]string
+	// SelectedFolders are those of Job.Folders that job.yaml does not name, sorted.
+	SelectedFolders []string
 	// Described are the files from which the units are made, such as their table.
 	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.

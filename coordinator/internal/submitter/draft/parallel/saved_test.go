@@ -43,13 +43,22 @@ func inDrawnProject(t *testing.T, random *rand.Rand) {
 	must(t, os.CopyFS(".", tree))
 }
 
-// decisions returns a draft's entries without their reasons and origins. A job.yaml words the first differently, and names what a line implies.
-func decisions(d *draft.Draft) []draft.Entry {
-	entries := slices.Clone(d.Entries)
-	for i := range entries {
-		entries[i].Reason, entries[i].Origin = "", 0
+// decisions lists a draft's contents without their reasons. A job.yaml words those differently, and names what a line implies.
+func decisions(d *draft.Draft) (lines []string) {
+	contents := d.Contents(nil)
+	for _, f := range contents.Files {
+		lines = append(lines, fmt.Sprint("file true: ", f.Path, f.Bytes, f.Concern))
 	}
-	return entries
+	for _, name := range contents.Folders {
+		lines = append(lines, "folder true: "+name)
+	}
+	for _, name := range contents.Variables {
+		lines = append(lines, "variable true: "+name)
+	}
+	for _, m := range slices.Concat(d.Missing()) {
+		lines = append(lines, fmt.Sprint(m.Kind, " false: ", m.Name, m.MayBeOutput, m.CoversPassword))
+	}
+	return lines
 }
 
 func TestSavedJobGivesTheSameDraft(t *testing.T) {
@@ -79,8 +88,9 @@ func TestSavedJobGivesTheSameDraft(t *testing.T) {
 			if !reflect.DeepEqual([]any{typed.Spec.Job, typed.Spec.Table, typedPackages}, []any{saved.Spec.Job, saved.Spec.Table, savedPackages}) {
 				t.Errorf("%q is\n%+v\nand its job.yaml\n%+v", args, typed.Spec.Job, saved.Spec.Job)
 			}
-			for _, e := range typed.Entries {
-				kinds[fmt.Sprint(e.Kind, " ", e.Sent)] = true
+			for _, line := range decisions(typed) {
+				kind, _, _ := strings.Cut(line, ":")
+				kinds[kind] = true
 			}
 		})
 	}
