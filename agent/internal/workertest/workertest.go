@@ -19,6 +19,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // Agent is the only agent of a pool, and so the steward of every job.
@@ -61,9 +62,7 @@ func New(t testing.TB) *Agent {
 // Must ends the test if there is an error.
 func (a *Agent) Must(err error) {
 	a.t.Helper()
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	testenv.Check(a.t, err)
 }
 
 // Members returns the pool.

@@ -18,6 +18,7 @@ import (
 
 	"idlegrid/agent/internal/updater"
 	"idlegrid/agent/release"
+	"idlegrid/jobs/testenv"
 )
 
 // Platform is the platform of all packages and machines.
@@ -33,9 +34,7 @@ type Key struct {
 func NewKey(t testing.TB) Key {
 	t.Helper()
 	public, secret, err := minisign.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	return Key{Public: public.String(), secret: secret}
 }
 
@@ -66,9 +65,7 @@ func New(size int, versions ...string) Release {
 func (r Release) Sign(t testing.TB, keys ...Key) release.Signed {
 	t.Helper()
 	list, err := json.Marshal(r.Release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	signed := release.Signed{List: list}
 	for _, key := range keys {
 		signed.Signatures = append(signed.Signatures, minisign.Sign(key.secret, list))
@@ -108,9 +105,7 @@ func (m *Machine) Pin(t testing.TB, keys ...Key) {
 	for _, key := range keys {
 		texts = append(texts, key.Public)
 	}
-	if err := m.Folder.Pin(texts); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, m.Folder.Pin(texts))
 }
 
 // RunUpdater runs the updater once, for the agent with a state folder.

@@ -245,9 +245,7 @@ func address(ip string) string { return net.JoinHostPort(ip, strconv.Itoa(port))
 
 func (g *Grid) must(err error) {
 	g.T.Helper()
-	if err != nil {
-		g.T.Fatal(err)
-	}
+	testenv.Check(g.T, err)
 }
 
 func (g *Grid) open(m *Machine) *os.Root {

@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -15,9 +16,7 @@ func (p *Pool) Archive(id jobs.JobID, shards ...*gridv1.ShardTally) *gridv1.Tall
 	p.Cancel(id)
 	tally := &gridv1.Tally{Job: id[:], Archived: time.Now().Unix(), Shards: shards}
 	offer, err := records.SignTally(tally, p.coordinator)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Check(p.t, err)
 	p.add(offer.Envelope, p.coordinator)
 	return tally
 }
@@ -27,8 +26,6 @@ func UnreadableStore(t testing.TB) *records.Store {
 	t.Helper()
 	p := NewPool(t, 0)
 	p.Archive(p.Admit("archived", nil).ID, &gridv1.ShardTally{})
-	if err := p.Store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, p.Store.Close())
 	return p.Store
 }

@@ -23,6 +23,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // Pool is a coordinator's view of a pool.
@@ -57,14 +58,8 @@ func NewPool(t testing.TB, agents int) *Pool {
 		Path: filepath.Join(t.TempDir(), "records.db"), Root: grid.Root(), Self: p.coordinator.ID(),
 		Members: p.Members, Log: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := p.Store.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Check(t, err)
+	testenv.Cleanup(t, p.Store.Close)
 	return p
 }
 
@@ -114,16 +109,12 @@ func (p *Pool) Admit(name string, change func(*manifest.Manifest)) records.Job {
 		change(m)
 	}
 	payload, err := m.Encode()
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Check(p.t, err)
 	env := record.Sign(record.TypeManifest, payload, p.submitter.Key)
 	env.Countersign(p.coordinator.Key)
 	p.add(env, p.submitter, p.coordinator)
 	job, err := p.Store.Job(jobs.JobID(env.ID()))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Check(p.t, err)
 	return job
 }
 

@@ -44,23 +44,16 @@ func Start(t testing.TB) *Server {
 	s.cert, s.key = Certificate(t)
 	// The socket is bound but never listens, so that no other test gets the port while the server is stopped.
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	s.must(err)
-	t.Cleanup(func() { s.must(syscall.Close(socket)) })
-	s.must(syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
-	s.must(syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	testenv.Check(s.t, err)
+	t.Cleanup(func() { testenv.Check(s.t, syscall.Close(socket)) })
+	testenv.Check(s.t, syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	testenv.Check(s.t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
 	bound, err := syscall.Getsockname(socket)
-	s.must(err)
+	testenv.Check(s.t, err)
 	s.Address = fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
 	t.Cleanup(s.Stop)
 	s.Resume()
 	return s
-}
-
-func (s *Server) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 // Config returns the line of coordinator.yaml with which the coordinator verifies the server's certificate.
@@ -72,15 +65,15 @@ func (s *Server) Config() string {
 func (s *Server) Resume() {
 	s.t.Helper()
 	log, err := os.Create(s.maildir + ".log")
-	s.must(err)
+	testenv.Check(s.t, err)
 	s.process = exec.Command(python, "-m", "aiosmtpd", "--nosetuid", "--listen", s.Address, "--tlscert", s.cert, "--tlskey", s.key, //nolint:noctx // Stop ends it.
 		"--class", "aiosmtpd.handlers.Mailbox", s.maildir)
 	s.process.Stderr = log
-	s.must(s.process.Start())
-	s.must(log.Close())
+	testenv.Check(s.t, s.process.Start())
+	testenv.Check(s.t, log.Close())
 	for range 3000 {
 		if conn, err := (&net.Dialer{}).DialContext(s.t.Context(), "tcp", s.Address); err == nil {
-			s.must(conn.Close())
+			testenv.Check(s.t, conn.Close())
 			return
 		}
 		_ = syscall.Nanosleep(&syscall.Timespec{Nsec: 20e6}, nil) // This is real time, and a signal may shorten it.
@@ -92,7 +85,7 @@ func (s *Server) Resume() {
 // Stop kills the server.
 func (s *Server) Stop() {
 	if s.process != nil {
-		s.must(s.process.Process.Kill())
+		testenv.Check(s.t, s.process.Process.Kill())
 		_ = s.process.Wait() // It reports the kill.
 		s.process = nil
 	}
@@ -102,15 +95,15 @@ func (s *Server) Stop() {
 func (s *Server) Take() (mails []Mail) {
 	s.t.Helper()
 	files, err := filepath.Glob(filepath.Join(s.maildir, "new", "*"))
-	s.must(err)
+	testenv.Check(s.t, err)
 	for _, file := range files {
 		data, err := os.ReadFile(file)
-		s.must(err)
+		testenv.Check(s.t, err)
 		message, err := mail.ReadMessage(bytes.NewReader(data))
-		s.must(err)
+		testenv.Check(s.t, err)
 		body, err := io.ReadAll(quotedprintable.NewReader(message.Body))
-		s.must(err)
-		s.must(os.Remove(file))
+		testenv.Check(s.t, err)
+		testenv.Check(s.t, os.Remove(file))
 		mails = append(mails, Mail{message.Header.Get("X-RcptTo"), message.Header.Get("Subject"), strings.ReplaceAll(string(body), "\r", "")})
 	}
 	return mails

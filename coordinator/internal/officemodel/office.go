@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // Step is the model's resolution.
@@ -53,21 +54,13 @@ type Office struct {
 func Run(t testing.TB, afterStep func(*Office)) *Office {
 	t.Helper()
 	config, err := admission.DefaultConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	book, err := accounts.New(accounts.Options{
 		Path: filepath.Join(t.TempDir(), accounts.File), Submitters: true, Log: slog.New(slog.DiscardHandler),
 		Owner: func(by jobs.KeyID) string { return departments[by[0]].name },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := book.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Check(t, err)
+	testenv.Cleanup(t, book.Close)
 	o := &Office{Book: book, Config: config, random: rand.New(rand.NewPCG(1, 1))}
 	for n := range pcCount {
 		o.PCs = append(o.PCs, newPC(n))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"idlegrid/jobs/quantity"
+	"idlegrid/jobs/testenv"
 )
 
 // Query is a query of a dashboard's panel.
@@ -93,9 +94,7 @@ func (s *Server) Values(expr string) (values []float64) {
 func (s *Server) valueOf(point [2]any) float64 {
 	s.t.Helper()
 	value, err := strconv.ParseFloat(fmt.Sprint(point[1]), 64)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	testenv.Check(s.t, err)
 	return value
 }
 

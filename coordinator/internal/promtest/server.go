@@ -44,9 +44,7 @@ type Server struct {
 func Start(t testing.TB, dir string) *Server {
 	t.Helper()
 	log, err := os.Create(filepath.Join(dir, "prometheus.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	defer log.Close() // The process has a copy.
 	readLog := func() string {
 		text, err := os.ReadFile(log.Name())
@@ -58,9 +56,7 @@ func Start(t testing.TB, dir string) *Server {
 	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--storage.tsdb.retention.time=400d",
 		"--web.listen-address=127.0.0.1:0")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, cmd.Start())
 	t.Cleanup(func() {
 		if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
 			t.Errorf("Prometheus: %v\n%s", err, readLog())
@@ -81,15 +77,11 @@ func StartWithHistory(t testing.TB, write func(io.Writer)) *Server {
 	t.Helper()
 	dir := t.TempDir()
 	file, err := os.Create(filepath.Join(dir, "history.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	text := bufio.NewWriter(file)
 	write(text)
 	fmt.Fprintln(text, "# EOF")
-	if err := errors.Join(text.Flush(), file.Close(), os.WriteFile(filepath.Join(dir, "prometheus.yml"), nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, errors.Join(text.Flush(), file.Close(), os.WriteFile(filepath.Join(dir, "prometheus.yml"), nil, 0o600)))
 	backfill := exec.Command("promtool", "tsdb", "create-blocks-from", "openmetrics", "--max-block-duration=1500h", file.Name(), filepath.Join(dir, "data"))
 	if out, err := backfill.CombinedOutput(); err != nil {
 		t.Fatalf("promtool: %v\n%s", err, out)
@@ -101,9 +93,7 @@ func StartWithHistory(t testing.TB, write func(io.Writer)) *Server {
 func (s *Server) Get(path string, parameters url.Values, data any) {
 	s.t.Helper()
 	resp, err := http.Get(s.url + "/api/v1/" + path + "?" + parameters.Encode())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	testenv.Check(s.t, err)
 	defer resp.Body.Close()
 	reply := struct {
 		Status, Error string

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"idlegrid/jobs/testenv"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -16,21 +18,13 @@ import (
 func Open(t testing.TB) (person, program *os.File) {
 	t.Helper()
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	t.Cleanup(func() { _ = person.Close() })
-	if err := unix.IoctlSetPointerInt(int(person.Fd()), unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, unix.IoctlSetPointerInt(int(person.Fd()), unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(int(person.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	return person, program
 }
 
@@ -41,9 +35,7 @@ type Reply struct{ After, Text string }
 func Converse(t testing.TB, run func(terminal *os.File), replies ...Reply) string {
 	t.Helper()
 	person, program := Open(t)
-	if err := unix.IoctlSetWinsize(int(person.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 100, Col: 200}); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, unix.IoctlSetWinsize(int(person.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 100, Col: 200}))
 	var seen bytes.Buffer
 	answered := 0 // the length of the text to which a reply was given
 	reply := func() {

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // NewStore returns an empty store that is closed when the test ends. The quota is in bytes; 0 means none.
@@ -20,14 +21,8 @@ func NewStore(t testing.TB, quota int64) *blobs.Dir {
 func OpenStore(t testing.TB, path string, quota int64) *blobs.Dir {
 	t.Helper()
 	s, err := blobs.OpenDir(path, quota)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Check(t, err)
+	testenv.Cleanup(t, s.Close)
 	return s
 }
 

@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 const childVariable = "IDLEGRID_TEST_FULL_DISK"
@@ -20,9 +22,7 @@ func OnFullDisk(t *testing.T, test func(t *testing.T, fill func() (free func()))
 		return
 	}
 	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	// The test program's own files, such as that of what a test has read, must not be cut off.
 	cmd := exec.CommandContext(t.Context(), program, "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), childVariable+"=1")
@@ -34,9 +34,7 @@ func OnFullDisk(t *testing.T, test func(t *testing.T, fill func() (free func()))
 func fill(t *testing.T) (free func()) {
 	t.Helper()
 	var before syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &before); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &before))
 	signal.Ignore(syscall.SIGXFSZ)
 	set := func(l syscall.Rlimit) {
 		if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &l); err != nil {

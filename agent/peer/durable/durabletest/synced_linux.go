@@ -36,9 +36,7 @@ func Synced(t *testing.T, write func(t *testing.T, dir string)) {
 		testenv.Missing(t, "strace does not work: %v (Debian: apt install strace)\n%s", err, out)
 	}
 	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	dir, trace := t.TempDir(), filepath.Join(t.TempDir(), "trace")
 	// With -y a call shows its files' paths, and with -z it is one line, written when it has ended.
 	cmd := exec.CommandContext(t.Context(), "strace", "-f", "-y", "-z", "-qq", "-e", "signal=none", "-e", "trace="+tracedCalls, "-o", trace,
@@ -48,9 +46,7 @@ func Synced(t *testing.T, write func(t *testing.T, dir string)) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	text, err := os.ReadFile(trace)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	before, _, ended := strings.Cut(string(text), `"`+acknowledged)
 	changes, left := unsynced(before, dir)
 	if !ended || changes == 0 {

@@ -28,9 +28,7 @@ func NewGrid(t testing.TB) *Grid {
 	t.Helper()
 	dir := Folder(t)
 	a, err := identity.Create(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	return &Grid{Authority: a, Dir: dir, t: t}
 }
 
@@ -38,14 +36,8 @@ func NewGrid(t testing.TB) *Grid {
 func Folder(t testing.TB) *os.Root {
 	t.Helper()
 	dir, err := os.OpenRoot(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := dir.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Check(t, err)
+	testenv.Cleanup(t, dir.Close)
 	return dir
 }
 
@@ -60,17 +52,11 @@ func (g *Grid) Identity(grant identity.Grant) *identity.Identity {
 	g.t.Helper()
 	key := Key(testenv.Seed(g.t))
 	request, err := identity.Request(key)
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	testenv.Check(g.t, err)
 	chain, err := g.Issue(request, grant, identity.CertificateLife)
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	testenv.Check(g.t, err)
 	id, err := identity.New(key, chain, g.Root())
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	testenv.Check(g.t, err)
 	return id
 }
 
@@ -90,16 +76,12 @@ func (g *Grid) Role(role peer.Role, owner string) *identity.Identity {
 func Postdate(t testing.TB, a *identity.Authority, id *identity.Identity, by time.Duration) *identity.Identity {
 	t.Helper()
 	request, err := identity.Request(id.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	who, ahead := id.Caller(), a.WithClock(func() time.Time { return time.Now().Add(by) })
 	chain, err := ahead.Issue(request, identity.Grant{Role: who.Role, Class: who.Class, Owner: who.Owner}, identity.CertificateLife)
 	if err == nil {
 		id, err = identity.New(id.Key, chain, id.Root)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	return id
 }

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/program/exporter"
 	"idlegrid/jobs/manualtest"
+	"idlegrid/jobs/testenv"
 )
 
 // Documented fails the test unless a file has the table of a daemon's metrics as g gathers them; with update it writes
@@ -17,9 +18,7 @@ import (
 func Documented(t testing.TB, g prometheus.Gatherer, daemon, file string, update bool) {
 	t.Helper()
 	table, err := exporter.Table(g)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	if err := manualtest.CheckPart(file, "metrics of "+daemon, table, update); err != nil {
 		t.Error(err)
 	}
@@ -29,9 +28,7 @@ func Documented(t testing.TB, g prometheus.Gatherer, daemon, file string, update
 func Lint(t testing.TB, page string) {
 	t.Helper()
 	problems, err := promlint.New(strings.NewReader(page)).Lint()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	for _, p := range problems {
 		t.Errorf("%s: %s", p.Metric, p.Text)
 	}

@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // Client is a submitter's client. It is closed when the test ends.
@@ -32,19 +33,12 @@ func New(t *testing.T) *Client {
 	t.Helper()
 	c := &Client{Authority: identitytest.NewGrid(t), t: t}
 	login, err := os.OpenRoot(t.TempDir())
-	c.must(err)
-	c.must(errors.Join(c.Authority.Role(peer.Submitter, "alice").Save(login), node.SaveGrid(login, node.Grid{}), login.Close()))
+	testenv.Check(c.t, err)
+	testenv.Check(c.t, errors.Join(c.Authority.Role(peer.Submitter, "alice").Save(login), node.SaveGrid(login, node.Grid{}), login.Close()))
 	c.Client, err = gridclient.New(gridclient.Options{Login: login.Name()})
-	c.must(err)
-	t.Cleanup(func() { c.must(c.Close()) })
+	testenv.Check(c.t, err)
+	t.Cleanup(func() { testenv.Check(c.t, c.Close()) })
 	return c
-}
-
-func (c *Client) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 // NewManifest returns the manifest of a job named tour.
@@ -61,9 +55,9 @@ func (c *Client) NewManifest(units uint64, bundle uint32) *manifest.Manifest {
 func (c *Client) AddJob(m *manifest.Manifest) records.Job {
 	c.t.Helper()
 	payload, err := m.Encode()
-	c.must(err)
+	testenv.Check(c.t, err)
 	job, err := c.Jobs.Store.Job(jobs.JobID(c.AddRecord(record.TypeManifest, payload, c.Identity(), c.Authority.Role(peer.Coordinator, ""))))
-	c.must(err)
+	testenv.Check(c.t, err)
 	return job
 }
 
@@ -99,7 +93,7 @@ func (c *Client) AddReport(job records.Job, author *identity.Identity, pack jobs
 func (c *Client) AddPack(job records.Job, pack []byte) jobs.Blob {
 	c.t.Helper()
 	b := BlobOf(pack)
-	c.must(c.Files.Blobs.Put(blobs.For(job.ID), b, bytes.NewReader(pack)))
+	testenv.Check(c.t, c.Files.Blobs.Put(blobs.For(job.ID), b, bytes.NewReader(pack)))
 	return b
 }
 

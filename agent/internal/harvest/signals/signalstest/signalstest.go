@@ -42,22 +42,14 @@ func StartBus(t testing.TB) (address string, stop func()) {
 		testenv.Missing(t, "%v (Debian: apt install dbus-daemon)", err)
 	}
 	dir, err := os.MkdirTemp("", "bus") // short: systems bound the paths of sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // what is left is in the folder for such
 	config := filepath.Join(dir, "bus.conf")
-	if err := os.WriteFile(config, fmt.Appendf(nil, busConfig, filepath.Join(dir, "bus")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, os.WriteFile(config, fmt.Appendf(nil, busConfig, filepath.Join(dir, "bus")), 0o600))
 	cmd := exec.Command(program, "--config-file="+config, "--nofork", "--nopidfile", "--print-address=1")
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
+	testenv.Check(t, cmd.Start())
 	stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Kill() // it may have ended
 		_ = cmd.Wait()         // it says that it was killed
@@ -74,9 +66,7 @@ func StartBus(t testing.TB) (address string, stop func()) {
 func connect(t testing.TB, address, name string) *dbus.Conn {
 	t.Helper()
 	c, err := dbus.Connect(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	t.Cleanup(func() { _ = c.Close() }) // the bus may be gone
 	if reply, err := c.RequestName(name, dbus.NameFlagDoNotQueue); err != nil || reply != dbus.RequestNameReplyPrimaryOwner {
 		t.Fatalf("own %s: %v, %v", name, reply, err)
@@ -103,9 +93,7 @@ const (
 func NewMutter(t testing.TB, address string, idle time.Duration) *Mutter {
 	t.Helper()
 	m := &Mutter{conn: connect(t, address, mutterName), last: time.Now().Add(-idle), watches: map[uint32]bool{}}
-	if err := m.conn.Export(mutterService{m}, mutterPath, mutterName); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, m.conn.Export(mutterService{m}, mutterPath, mutterName))
 	return m
 }
 
@@ -193,9 +181,7 @@ const (
 func NewLogind(t testing.TB, address string) *Logind {
 	t.Helper()
 	l := &Logind{t: t, conn: connect(t, address, logindName), prop: map[string]*prop.Properties{}}
-	if err := l.conn.Export(logindService{l}, logindPath, logindName+".Manager"); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, l.conn.Export(logindService{l}, logindPath, logindName+".Manager"))
 	return l
 }
 
@@ -211,9 +197,7 @@ func (l *Logind) Add(id string, uid uint32, properties map[string]any) {
 	}
 	path := dbus.ObjectPath(logindPath + "/session/_3" + id)
 	props, err := prop.Export(l.conn, path, prop.Map{logindSession: served})
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	testenv.Check(l.t, err)
 	l.mu.Lock()
 	l.all = append(l.all, listed{ID: id, UID: uid, Path: path})
 	l.prop[id] = props
@@ -248,9 +232,7 @@ func (l *Logind) Stop() error { return l.conn.Close() }
 
 func (l *Logind) emit(signal, id string, path dbus.ObjectPath) {
 	l.t.Helper()
-	if err := l.conn.Emit(logindPath, logindName+".Manager."+signal, id, path); err != nil {
-		l.t.Fatal(err)
-	}
+	testenv.Check(l.t, l.conn.Emit(logindPath, logindName+".Manager."+signal, id, path))
 }
 
 // logindService has the methods that are called over the bus.
