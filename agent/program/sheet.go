@@ -161,3 +161,19 @@ func Bytes(n uint64) string {
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", size), ".0") + " " + units[0]
 }
+
+// AtMost returns the first items, followed by an item that counts the others. It may overwrite those.
+func AtMost(items []string, limit int) []string {
+	if more := len(items) - limit; more > 0 {
+		return append(items[:limit], fmt.Sprintf("and %d more", more))
+	}
+	return items
+}
+
+// ListSome lists the first few of a total, as in "a, b and 3 more".
+func ListSome(first []string, total int) string {
+	if total > len(first) {
+		return fmt.Sprintf("%s and %d more", strings.Join(first, ", "), total-len(first))
+	}
+	return strings.Join(first, ", ")
+}

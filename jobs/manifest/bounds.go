@@ -259,12 +259,7 @@ func validText(s string) bool {
 }
 
 func validTexts(texts []string) bool {
-	for _, s := range texts {
-		if !validText(s) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(texts, func(s string) bool { return !validText(s) })
 }
 
 // IsValidEnvName reports whether a variable may have this name.

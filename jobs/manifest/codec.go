@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -86,10 +87,10 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Name:         m.Name,
 		Submitter:    m.Submitter[:],
 		Runtime:      m.Runtime,
-		Program:      blobToProto(m.Program),
+		Program:      record.BlobToProto(m.Program),
 		Args:         m.Args,
-		Stdin:        blobToProto(m.Stdin),
-		Inputs:       blobToProto(m.Inputs),
+		Stdin:        record.BlobToProto(m.Stdin),
+		Inputs:       record.BlobToProto(m.Inputs),
 		Units:        m.Units,
 		Bundle:       m.Bundle,
 		Quorum:       m.Quorum,
@@ -133,7 +134,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 	}
 	p.Env, p.Region = envToProto(m.Env), envToProto(m.Region)
 	if m.Combine != nil {
-		p.Combine = &gridv1.Combine{Program: blobToProto(m.Combine.Program), Args: m.Combine.Args, Native: m.Combine.Native}
+		p.Combine = &gridv1.Combine{Program: record.BlobToProto(m.Combine.Program), Args: m.Combine.Args, Native: m.Combine.Native}
 	}
 	return p
 }
@@ -205,20 +206,20 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 	return m, cmp.Or(m.groupFromProto(p.GetGroup()), m.blobsFromProto(p))
 }
 
-func (m *Manifest) blobsFromProto(p *gridv1.Manifest) error {
+func (m *Manifest) blobsFromProto(p *gridv1.Manifest) (err error) {
 	if p.GetCombine() != nil {
 		m.Combine = &Combine{Args: p.GetCombine().GetArgs(), Native: p.GetCombine().GetNative()}
-		if err := blobFromProto(&m.Combine.Program, p.GetCombine().GetProgram()); err != nil {
+		if m.Combine.Program, err = record.BlobFromProto(p.GetCombine().GetProgram()); err != nil {
 			return jobs.Errorf(jobs.Invalid, "manifest: combine.program: %w", err)
 		}
 	}
-	if err := blobFromProto(&m.Program, p.GetProgram()); err != nil {
+	if m.Program, err = record.BlobFromProto(p.GetProgram()); err != nil {
 		return jobs.Errorf(jobs.Invalid, "manifest: program: %w", err)
 	}
-	if err := blobFromProto(&m.Stdin, p.GetStdin()); err != nil {
+	if m.Stdin, err = record.BlobFromProto(p.GetStdin()); err != nil {
 		return jobs.Errorf(jobs.Invalid, "manifest: stdin: %w", err)
 	}
-	if err := blobFromProto(&m.Inputs, p.GetInputs()); err != nil {
+	if m.Inputs, err = record.BlobFromProto(p.GetInputs()); err != nil {
 		return jobs.Errorf(jobs.Invalid, "manifest: inputs: %w", err)
 	}
 	return nil
@@ -236,28 +237,4 @@ func envFromProto(list []*gridv1.EnvVar) (env []EnvVar) {
 		env = append(env, EnvVar{Name: v.GetName(), Value: v.GetValue()})
 	}
 	return env
-}
-
-func blobToProto(b jobs.Blob) *gridv1.Blob {
-	if b.IsZero() {
-		return nil
-	}
-	return &gridv1.Blob{Digest: b.Digest[:], Size: b.Size}
-}
-
-// blobFromProto leaves b zero when p is absent. A present blob is never zero, so that both directions
-// agree on what absent means.
-func blobFromProto(b *jobs.Blob, p *gridv1.Blob) error {
-	if p == nil {
-		return nil
-	}
-	digest, err := jobs.DigestFromBytes(p.GetDigest())
-	if err != nil {
-		return err
-	}
-	*b = jobs.Blob{Digest: digest, Size: p.GetSize()}
-	if b.IsZero() {
-		return jobs.Errorf(jobs.Invalid, "the zero digest names no blob")
-	}
-	return nil
 }

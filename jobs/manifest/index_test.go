@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -149,7 +150,7 @@ func TestAFileIsNotAlsoAFolder(t *testing.T) {
 
 func FuzzDecodeIndex(f *testing.F) {
 	data := jobs.Blob{Digest: jobs.Digest{1}, Size: 10}
-	seed, err := appendEntry(nil, &gridv1.Input{Path: "a", Blob: blobToProto(jobs.Blob{Digest: jobs.Digest{2}, Size: 3}), Parts: []uint32{0}, Offset: 7})
+	seed, err := appendEntry(nil, &gridv1.Input{Path: "a", Blob: record.BlobToProto(jobs.Blob{Digest: jobs.Digest{2}, Size: 3}), Parts: []uint32{0}, Offset: 7})
 	require(f, err)
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, encoded []byte) {

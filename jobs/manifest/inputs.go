@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 	"idlegrid/jobs/yamlfile"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -126,13 +127,13 @@ func DecodeInputs(b []byte) ([]Input, error) {
 
 func (in Input) toProto() *gridv1.Input {
 	return &gridv1.Input{
-		Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported, CompanionOf: in.CompanionOf,
+		Path: in.Path, Blob: record.BlobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported, CompanionOf: in.CompanionOf,
 	}
 }
 
-func inputFromProto(p *gridv1.Input) (Input, error) {
+func inputFromProto(p *gridv1.Input) (_ Input, err error) {
 	in := Input{Path: p.GetPath(), Role: Role(p.GetRole()), Executable: p.GetExecutable(), Imported: p.GetImported(), CompanionOf: p.GetCompanionOf()}
-	if err := blobFromProto(&in.Blob, p.GetBlob()); err != nil {
+	if in.Blob, err = record.BlobFromProto(p.GetBlob()); err != nil {
 		return in, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.Path), err)
 	}
 	return in, nil

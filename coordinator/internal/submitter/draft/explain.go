@@ -55,12 +55,10 @@ func ExplainFailure(spec *jobfile.Spec, stderr []byte) Advice {
 
 // sentFolders returns the folders that some units of a job have.
 func sentFolders(spec *jobfile.Spec) map[string]bool {
-	sent := map[string]bool{".": true}
-	for _, name := range slices.Concat(spec.Inputs, spec.UnitInputs) {
-		folders.AddWithParents(sent, path.Dir(name))
-	}
+	sent := folders.ParentsOf(slices.Values(spec.Inputs), slices.Values(spec.UnitInputs))
 	for _, name := range spec.Job.Folders {
 		folders.AddWithParents(sent, name)
 	}
+	sent["."] = true
 	return sent
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -15,7 +14,7 @@ import (
 // addZone gives a native job the submitter's time zone, unless it sets TZ.
 func (d *Draft) addZone() error {
 	m := &d.Spec.Job
-	if !m.IsNative() || slices.ContainsFunc(m.Env, func(v manifest.EnvVar) bool { return v.Name == "TZ" }) {
+	if !m.IsNative() || m.HasVariable("TZ") {
 		return nil
 	}
 	zone, err := ownZone()

@@ -1,7 +1,6 @@
 package risk
 
 import (
-	"fmt"
 	"strings"
 
 	"idlegrid/agent/program"
@@ -38,9 +37,7 @@ func Repairs(risks []notice.Notice) string {
 // Describe lists the causes of some risks to results, one on each line.
 func Describe(risks []notice.Notice) string {
 	lines := distinct(risks, func(n notice.Notice) string { return program.Clean(n.Text) })
-	if more := len(lines) - maxRemedyNames; more > 0 {
-		lines = append(lines[:maxRemedyNames], fmt.Sprintf("and %d more", more))
-	}
+	lines = program.AtMost(lines, maxRemedyNames)
 	return "the results may be wrong:\n  " + strings.Join(lines, "\n  ")
 }
 

@@ -2,6 +2,7 @@ package rlibrary
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"idlegrid/jobs/textfile"
@@ -48,10 +49,5 @@ func inlineCode(line string) (pieces []string) {
 }
 
 func containsAny(text string, parts ...string) bool {
-	for _, part := range parts {
-		if strings.Contains(text, part) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/ctl/cmdline"
@@ -163,10 +162,7 @@ type unitGroup struct {
 func (g unitGroup) String() string {
 	subject := "unit " + g.first[0]
 	if g.units > 1 {
-		subject = "units " + strings.Join(g.first, ", ")
-	}
-	if more := g.units - len(g.first); more > 0 {
-		subject += fmt.Sprintf(" and %d more", more)
+		subject = "units " + program.ListSome(g.first, g.units)
 	}
 	return fmt.Sprintf("%s %s: %s", subject, g.status, console.Brief(g.reason))
 }

@@ -128,7 +128,7 @@ func (v rolloutView) summary() string {
 		versions = append(versions, fmt.Sprintf("%s on %d", cmp.Or(singleLine(group[0].Version, maxLabelRunes), "unknown"), len(group)))
 	}
 	if len(versions) > 0 {
-		lines = append(lines, "installed: "+listSome(versions, maxVersionsListed))
+		lines = append(lines, "installed: "+program.ListSome(versions[:min(len(versions), maxVersionsListed)], len(versions)))
 	}
 	switch v.State {
 	case "halted":
@@ -183,9 +183,9 @@ func hostList(machines []upgradeMachineView) string {
 		names = append(names, name)
 	}
 	if offUnlisted > 0 {
-		return fmt.Sprintf("%s (%d of them off)", listSome(names, maxHostsListed), offUnlisted)
+		return fmt.Sprintf("%s (%d of them off)", program.ListSome(names[:min(len(names), maxHostsListed)], len(names)), offUnlisted)
 	}
-	return listSome(names, maxHostsListed)
+	return program.ListSome(names[:min(len(names), maxHostsListed)], len(names))
 }
 
 // groupMachines groups machines by a key, and keeps their order.
@@ -205,14 +205,6 @@ func groupMachines(machines []upgradeMachineView, key func(upgradeMachineView) s
 func largestFirst(groups [][]upgradeMachineView) [][]upgradeMachineView {
 	slices.SortStableFunc(groups, func(a, b []upgradeMachineView) int { return len(b) - len(a) })
 	return groups
-}
-
-// listSome joins the first items, and counts the rest.
-func listSome(items []string, limit int) string {
-	if len(items) <= limit {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:limit], ", "), len(items)-limit)
 }
 
 // singleLine makes an untrusted text one line of printable characters. Unlike brief, it keeps the later lines, in which a package

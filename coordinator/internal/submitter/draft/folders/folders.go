@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/jobdir"
 )
 
 // MaxBytes bounds the names of a job's folders. That is half of a manifest, which every peer keeps.
@@ -149,7 +151,7 @@ func (s *selector) visit(parent candidate) {
 	s.Listed = append(s.Listed, parent.Path)
 	var subfolders []fs.DirEntry
 	for _, e := range List(s.FS, parent.Path, 0) {
-		if e.IsDir() || e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0 && !parent.behindLink { // Links may form a cycle.
+		if e.IsDir() || jobdir.MayBeLink(e) && !parent.behindLink { // Links may form a cycle.
 			subfolders = append(subfolders, e)
 		}
 	}

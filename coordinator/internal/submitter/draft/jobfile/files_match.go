@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs"
 	"idlegrid/jobs/yamlfile"
@@ -113,12 +114,8 @@ func (l *fileSet) reportSkipped() {
 	}
 	for _, s := range l.skipped {
 		slices.Sort(s.names)
-		switch names := slices.DeleteFunc(slices.Compact(s.names), func(name string) bool { return sent[name] }); len(names) {
-		case 0:
-		case 1:
-			l.note("%s skips %s; %s", s.field, names[0], s.reason)
-		default:
-			l.note("%s skips %s and %d more; %s", s.field, names[0], len(names)-1, s.reason)
+		if names := slices.DeleteFunc(slices.Compact(s.names), func(name string) bool { return sent[name] }); len(names) > 0 {
+			l.note("%s skips %s; %s", s.field, program.ListSome(names[:1], len(names)), s.reason)
 		}
 	}
 }

@@ -118,9 +118,7 @@ func section(title string, lines []string) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	if more := len(lines) - maxFiles; more > 0 {
-		lines = append(lines[:maxFiles], fmt.Sprintf("and %d more", more))
-	}
+	lines = program.AtMost(lines, maxFiles)
 	return fmt.Sprintf("%s:\n  %s\n", title, strings.Join(lines, "\n  "))
 }
 

@@ -113,10 +113,7 @@ func List(names []string) string {
 	for i, name := range shown {
 		shown[i] = oneLine(name)
 	}
-	if more := len(names) - len(shown); more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), more)
-	}
-	return strings.Join(shown, ", ")
+	return program.ListSome(shown, len(names))
 }
 
 // oneLine quotes a name that has line breaks.
