@@ -108,7 +108,7 @@ class FakeServer:
     def __init__(self, grid):
         self.grid, self.cores = grid, grid.cores
         self.scratch = Path(tempfile.mkdtemp(dir=grid.folder))
-        self.cache, self.secret_names = grid.folder / "cache", _judge().secret_names
+        self.cache, self.secret_names = grid.folder / "cache", (grid.files_server or _judge()).secret_names
         self.ids = itertools.count()
         self.requests = {}
 
