@@ -76,7 +76,8 @@ func runTop(ctx context.Context, con *console.Console, g *gridclient.Client, o t
 func printTop(ctx context.Context, con *console.Console, poll func(context.Context) topLook, o topOptions) error {
 	s, all := newScreen(con.Stdout), &topView{}
 	s.numeric = true
-	ticks := time.Tick(o.interval)
+	ticker := time.NewTicker(o.interval)
+	defer ticker.Stop()
 	for n := 1; ; n++ {
 		l := poll(ctx)
 		if ctx.Err() != nil {
@@ -89,7 +90,7 @@ func printTop(ctx context.Context, con *console.Console, poll func(context.Conte
 		if err := s.print(all.of(l.jobs)); err != nil || n == max(o.looks, 1) {
 			return err
 		}
-		await.Next(ctx, ticks)
+		await.Next(ctx, ticker.C)
 	}
 }
 
@@ -110,7 +111,8 @@ func drawTop(ctx context.Context, con *console.Console, poll func(context.Contex
 	}
 	resized, unsubscribe := resizes()
 	defer unsubscribe()
-	ticks := time.Tick(o.interval)
+	ticker := time.NewTicker(o.interval)
+	defer ticker.Stop()
 	looks := make(chan topLook)
 	look := func() {
 		looking.Go(func() {
@@ -128,7 +130,7 @@ func drawTop(ctx context.Context, con *console.Console, poll func(context.Contex
 			return nil // who watches has seen enough
 		case l = <-looks:
 			n, under = n+1, false
-		case <-ticks:
+		case <-ticker.C:
 			due = true
 		case text := <-keys:
 			v.keys(text)
