@@ -115,7 +115,7 @@ func worksheetLayouts(rows [][]string) (layouts []*layout) {
 		if hasLetter(text) {
 			layouts = append(layouts, &layout{open: func() rowReader { return readRows(rows[i:]) }, line: i + 1, titled: tried > 0})
 		}
-		if !isBlank(text) {
+		if !IsBlank(text) {
 			tried++
 		}
 	}
@@ -177,8 +177,8 @@ func (l *layout) score(next rowReader, wanted []string) []int {
 	for range sampleRows {
 		row, _, err := next()
 		switch {
-		case errors.Is(err, io.EOF), err == nil && isBlank(strings.Join(row, "")):
-		case err == nil && len(row) >= width && isBlank(strings.Join(row[width:], "")):
+		case errors.Is(err, io.EOF), err == nil && IsBlank(strings.Join(row, "")):
+		case err == nil && len(row) >= width && IsBlank(strings.Join(row[width:], "")):
 			fit++
 		default:
 			misfit++
@@ -210,7 +210,7 @@ func (l *layout) startsNotes(wanted []string) bool {
 		switch {
 		case err != nil || hasNumber(row):
 			return false
-		case isBlank(strings.Join(row, "")):
+		case IsBlank(strings.Join(row, "")):
 			continue
 		case offset > last+1:
 			other := &layout{header: trimmed(row)}

@@ -43,7 +43,7 @@ func (t *Table) numericHeader() string {
 
 func (t *Table) unitsOfMeasure() string {
 	for _, cells := range t.Columns {
-		if first := cells[0]; len(cells) >= 3 && !isBlank(first) && lacksDigits(first) && !slices.ContainsFunc(cells[1:], lacksDigits) {
+		if first := cells[0]; len(cells) >= 3 && !IsBlank(first) && lacksDigits(first) && !slices.ContainsFunc(cells[1:], lacksDigits) {
 			return fmt.Sprintf("the first row has %q above numbers and runs as a unit; remove it if it belongs to the header", yamlfile.Clip(first))
 		}
 	}
@@ -68,7 +68,7 @@ func (t *Table) totals() string {
 	if last < 2 {
 		return ""
 	}
-	hasGap := slices.ContainsFunc(t.Columns, func(cells []string) bool { return slices.IndexFunc(cells, isBlank) == last })
+	hasGap := slices.ContainsFunc(t.Columns, func(cells []string) bool { return slices.IndexFunc(cells, IsBlank) == last })
 	for _, cells := range t.Columns {
 		// "mean" and "total" may also be one of several methods, so they need a second sign unless they end the table.
 		standsOut := hasGap || !slices.ContainsFunc(cells[:last], lacksDigits)
@@ -112,7 +112,7 @@ func CommentNote(subject string, values []string) string {
 	var comments []string
 	allNumbers := true
 	for _, value := range values {
-		if isBlank(value) || spreadsheetError().MatchString(value) { // SuspectValues describes errors.
+		if IsBlank(value) || spreadsheetError().MatchString(value) { // SuspectValues describes errors.
 			continue
 		}
 		allNumbers = allNumbers && hashNumber().MatchString(value)

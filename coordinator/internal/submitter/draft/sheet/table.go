@@ -82,7 +82,7 @@ func (l *layout) read() (*Table, *yamlfile.Problem) {
 		if err != nil {
 			return nil, problemAt(l.line+offset, err.Error(), `put the cell in quotes, and write a " inside it as ""`)
 		}
-		if isHeader || isBlank(strings.Join(row, "")) {
+		if isHeader || IsBlank(strings.Join(row, "")) {
 			continue
 		}
 		if message, hint := l.addRow(t, row); message != "" {
@@ -105,7 +105,7 @@ func (l *layout) addRow(t *Table, row []string) (message, hint string) {
 		case i < len(l.header) && l.header[i] != "":
 			t.Columns[column] = append(t.Columns[column], cell)
 			column++
-		case isBlank(cell):
+		case IsBlank(cell):
 		case i > 0:
 			return fmt.Sprintf("has %q in column %d, which has no name on line %d", yamlfile.Clip(cell), i+1, l.line), l.extraCellHint()
 		default: // pandas and R write row numbers there

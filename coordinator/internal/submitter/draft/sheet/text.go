@@ -15,7 +15,7 @@ const saveHint = `save it as UTF-8 text (in Excel: "CSV UTF-8")`
 func ReadLines(data []byte) (lines []string, problem *yamlfile.Problem) {
 	text, problem := decode(data)
 	for line := range strings.SplitSeq(text, "\n") {
-		if !isBlank(line) {
+		if !IsBlank(line) {
 			lines = append(lines, line)
 		}
 	}
@@ -43,7 +43,8 @@ func decode(data []byte) (string, *yamlfile.Problem) {
 	return text, nil
 }
 
-func isBlank(text string) bool { return strings.TrimSpace(text) == "" }
+// IsBlank reports whether a text has only white space.
+func IsBlank(text string) bool { return strings.TrimSpace(text) == "" }
 
 func problemAt(line int, message, hint string) *yamlfile.Problem {
 	return &yamlfile.Problem{Line: line, Column: 1, Message: message, Hint: hint}

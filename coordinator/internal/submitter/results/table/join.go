@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"idlegrid/coordinator/internal/submitter/draft/sheet"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
@@ -131,7 +132,7 @@ func (j *join) checkHeader(unit uint64, h header) error {
 	if h.names == nil || slices.Equal(h.names, j.header.names) {
 		return nil
 	}
-	if j.changes.DoubtfulHeader == "" && slices.ContainsFunc(h.written, looksLikeData) {
+	if j.changes.DoubtfulHeader == "" && slices.ContainsFunc(h.written, sheet.LooksLikeData) {
 		j.changes.DoubtfulHeader = h.String()
 	}
 	if j.header.names == nil {
@@ -139,7 +140,7 @@ func (j *join) checkHeader(unit uint64, h header) error {
 		return nil
 	}
 	isSharedName := func(cell string) bool {
-		return cell != "" && slices.Contains(j.header.written, cell) && !looksLikeData(cell)
+		return cell != "" && slices.Contains(j.header.written, cell) && !sheet.LooksLikeData(cell)
 	}
 	if slices.ContainsFunc(h.written, isSharedName) {
 		return nil
