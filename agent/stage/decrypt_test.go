@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,7 +60,7 @@ func openSecretJob(t *testing.T) (c *stage.Confidential, dir *blobs.Dir, scratch
 
 func expectDecrypted(t *testing.T, c *stage.Confidential, files *stage.Decrypted, i int) {
 	t.Helper()
-	path, err := files.Fetch(t.Context(), c.Plan.Inputs[i].Blob)
+	path, err := files.Fetch(t.Context(), slices.Collect(c.Plan.AllInputs())[i].Blob)
 	must(t, err)
 	if data, err := os.ReadFile(path); !bytes.Equal(data, secretFile(i)) {
 		t.Errorf("file %d is %.20q, %v", i, data, err)
@@ -71,13 +72,13 @@ func TestDecryptedFilesStayOutOfTheStoreAndCountAgainstItsQuota(t *testing.T) {
 	files := c.NewDecrypted()
 	for i := range 100 {
 		expectDecrypted(t, c, files, i)
-		if dir.Has(c.Plan.Inputs[i].Blob.Digest) {
+		if dir.Has(slices.Collect(c.Plan.AllInputs())[i].Blob.Digest) {
 			t.Errorf("the store has file %d", i)
 		}
 	}
 	dir.SetQuota(dir.Usage().Bytes)
 	more := c.NewDecrypted()
-	if _, err := more.Fetch(t.Context(), c.Plan.Inputs[0].Blob); jobs.KindOf(err) != jobs.Exhausted {
+	if _, err := more.Fetch(t.Context(), slices.Collect(c.Plan.AllInputs())[0].Blob); jobs.KindOf(err) != jobs.Exhausted {
 		t.Errorf("beyond the quota: %v", err)
 	}
 	must(t, files.Close())

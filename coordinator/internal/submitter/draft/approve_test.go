@@ -222,7 +222,7 @@ func TestFilesOfCopiedPackages(t *testing.T) {
 	if _, err := os.Stat("p"); jobs.KindOf(refusal) != jobs.Denied || err == nil {
 		t.Fatalf("saving gives the error %v, and has written packages: %t", refusal, err == nil)
 	}
-	if err := errors.Join(d.useChoice(choice, Submit), d.listEntries(false)); err != nil {
+	if err := errors.Join(d.useChoice(choice, Submit), d.listContents(false)); err != nil {
 		t.Fatal(err)
 	}
 	if got := verdict(d); got != "--accept-risk built.whl/a/db.py --accept-risk draft.whl/b/patients.csv" {
