@@ -46,8 +46,9 @@ var (
 	// A secretName counts with any value. A vagueName has other uses too, so it counts only with a value as long as a password.
 	secretName   = regexp.MustCompile(secretWords)
 	vagueName    = regexp.MustCompile(`(?i)(pass|pwd|token|_key|(^|[_-])(pw|auth)|_pat|(?-i:^PAT|[A-Z]KEY))(_|\d*$)`)
-	harmlessName = regexp.MustCompile(`(?i)[_-]` + propertyWords + `|(com|over)pass|secret(ion|or|ar|ed)|` +
-		`^-*(` + keyUses + `|first|low|high|band|by)[_-]?(key|pass)$`)
+	harmlessName = regexp.MustCompile(`(?i)[_-]` + propertyWords + `|^-*(` + keyUses + `|first|low|high|band|by)[_-]?(key|pass)$`)
+	// ordinaryWord matches the words that only contain the name of a credential.
+	ordinaryWord = regexp.MustCompile(`(?i)(com|over)pass|secret(ion|or|ar|ed)`)
 	loginInWords = regexp.MustCompile(`://[^/:@\s]*:([^/@\s${<%]|%\d)[^/@\s]*@|(\b[Bb]earer|--password) ["']?[^\s$"'{<%,+-]|` +
 		`\bmysql\w* (.* )?-p[^\s$"]|\bcurl (.* )?-u ?\S+:[^\s$"]`)
 )
@@ -86,7 +87,8 @@ func MayHoldCredentials(code string) bool {
 // isCredential judges a setting by its name and the length of its value.
 func isCredential(name string, length int) bool {
 	const minPassword = 4
-	return !harmlessName.MatchString(name) && (secretName.MatchString(name) || vagueName.MatchString(name) && length >= minPassword)
+	rest := ordinaryWord.ReplaceAllString(name, "x")
+	return !harmlessName.MatchString(name) && (secretName.MatchString(rest) || vagueName.MatchString(rest) && length >= minPassword)
 }
 
 // lowerCaseWords splits a name such as aws/serviceAccount_key2.json into its words.

@@ -108,6 +108,8 @@ var settingsFiles = map[[2]string]bool{
 	{"fetch.py", `connect(f"postgres://{user}:{password}@db", "mysql://%s:%s@db" % login)`}:                                         false,
 	{"fetch.py", `get(f"Bearer {token}", "Bearer "+token, "Bearer %s" % token)`}:                                                    false,
 	{"fetch.R", `add_headers(Authorization = paste0("Bearer ", token))`}:                                                            false,
+	{"fit.py", `COMPASS_PASSWORD = "hunter22"`}:                                                                                     true,
+	{"run.sh", `export OVERPASS_API_KEY=hunter22`}:                                                                                  true,
 	{"fit.py", `OVERPASS_URL = "https://a"; token = "ngrams"; PAD_TOKEN = "[PAD]"; compass = "north"; row = {"secretion": "high"}`}: false,
 	{"fit.py", `os.environ.get("DB_PASSWORD", ""), os.getenv("API_KEY", None), Vectorizer(token_pattern=r"\w+\b")`}:                 false,
 	{"fit.py", `connect(password=f"{settings['pw']}", secret="<your secret>", api_key="{{ vault }}")`}:                              false,
