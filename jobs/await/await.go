@@ -41,3 +41,16 @@ func Each(n, limit int, do func(i int)) {
 	}
 	calls.Wait()
 }
+
+// Call runs a step that cannot be stopped, such as reading a terminal or a large file, and returns early when ctx ends. The step is
+// then still running, so the caller must not use what it writes.
+func Call(ctx context.Context, step func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- step() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -2,6 +2,7 @@ package await
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -42,4 +43,22 @@ func TestEachKeepsToItsLimit(t *testing.T) {
 			t.Errorf("the calls ended after %d seconds", ended)
 		}
 	})
+}
+
+func TestCallReturnsWhenItsContextEnds(t *testing.T) {
+	failed := errors.New("the step has failed")
+	if err := Call(t.Context(), func() error { return failed }); !errors.Is(err, failed) {
+		t.Errorf("got %v, want the step's error", err)
+	}
+	interrupted, blocked := errors.New("interrupted"), make(chan struct{})
+	defer close(blocked)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	err := Call(ctx, func() error {
+		cancel(interrupted)
+		<-blocked
+		return nil
+	})
+	if !errors.Is(err, interrupted) {
+		t.Errorf("got %v, want the cause of the context", err)
+	}
 }

@@ -7,13 +7,13 @@
 //	job           a job as its user sees it, with its retries and reused results
 //	gridclient    the login, peers, and the records and blobs of one manifest, each in a package below it
 //
-// The others each do one thing without the grid: draft decides what goes with a job, from a job.yaml or a line that parallel has read.
-// sent and unsent describe the files that it has and lacks, and offer adds the rest of its folder, after a question through keyboard.
+// The others each do one thing without the grid. draft decides what goes with a job; the packages below it load the job and choose its files.
+// keyboard asks the user a question.
 // risk matches the reasons to stop a command with those that the user has accepted.
 // local runs it on this machine, results stores its results, reuse caches them, and verify plans and judges checks.
 // Below results, table joins the units' output, userfolder copies their files, and provenance records what those two have written.
 // flush puts results on disk before the grid may delete its copy. undo replaces the user's files, and keeps their old contents.
 // warnings words the warnings about results for every caller.
-// winpath recognises Windows paths, and releasedir signs and reads agent releases.
+// releasedir signs and reads agent releases.
 // software decides which of the user's programs go with a job, from the installations that pythonenv, condaenv and rlibrary read.
 package submitter

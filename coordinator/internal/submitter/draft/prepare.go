@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
@@ -85,7 +86,7 @@ func Prepare(ctx context.Context, source Source, o Options) (*Draft, error) {
 }
 
 func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
-	if err := Interruptibly(ctx, func() error { return d.load(ctx, source, o) }); err != nil {
+	if err := await.Call(ctx, func() error { return d.load(ctx, source, o) }); err != nil {
 		return err
 	}
 	if d.line != nil {
@@ -94,7 +95,7 @@ func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
 			return err
 		}
 	}
-	if err := Interruptibly(ctx, func() error { return d.listContents(!o.SkipUnsent) }); err != nil {
+	if err := await.Call(ctx, func() error { return d.listContents(!o.SkipUnsent) }); err != nil {
 		return err
 	}
 	if o.OnFiles != nil {
@@ -225,17 +226,4 @@ func (d *Draft) resolvePackages(ctx context.Context, o *Options) error {
 		o.Notify(notice.Warningf("the combine step cannot run here: %v", err))
 	}
 	return nil
-}
-
-// Interruptibly runs a step that reads files, and returns early when ctx ends. Reading a pipe or a large file cannot be stopped,
-// so after an error the step may still be running, and the caller must not use what it writes.
-func Interruptibly(ctx context.Context, read func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- read() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

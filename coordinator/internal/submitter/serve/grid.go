@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/notice"
 )
@@ -53,7 +54,7 @@ func (b *gridBackend) submit(ctx context.Context, file *draft.Draft, notify func
 	file.Spec.Job.NoMail = true
 	submitted, err := job.Submit(ctx, b.client, file, job.SubmitOptions{
 		Notify: notify, Withdraw: true,
-		Read: func(_ string, step func() error) error { return draft.Interruptibly(ctx, step) },
+		Read: func(_ string, step func() error) error { return await.Call(ctx, step) },
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/upload"
@@ -40,7 +41,7 @@ func (b *localBackend) submit(ctx context.Context, file *draft.Draft, _ func(not
 	}
 	var build *upload.Build
 	var p *plan.Plan
-	if err := draft.Interruptibly(ctx, func() (err error) {
+	if err := await.Call(ctx, func() (err error) {
 		if build, p, err = local.Build(file.Spec); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/textfile"
 )
 
@@ -53,32 +54,16 @@ func (con *Console) askOn(ctx context.Context, keys io.Reader, question string) 
 	if _, err := fmt.Fprintf(con.Stderr, "%s [y/N] ", question); err != nil {
 		return false, fmt.Errorf("ask: %w", err)
 	}
-	line, err := awaitLine(ctx, func() (string, error) {
-		line, _ := bufio.NewReader(keys).ReadString('\n') // The end of the input means no.
-		return line, nil
-	})
-	if err != nil {
+	var line string
+	if err := await.Call(ctx, func() error {
+		line, _ = bufio.NewReader(keys).ReadString('\n') // The end of the input means no.
+		return nil
+	}); err != nil {
 		fmt.Fprintln(con.Stderr) // Ends the line of the question.
+		return false, err
 	}
 	answer := strings.ToLower(strings.TrimSpace(line))
-	return answer == "y" || answer == "yes", err
-}
-
-// awaitLine calls read, and returns early when ctx ends. Reading a terminal cannot be stopped, so it then continues until the process ends.
-func awaitLine(ctx context.Context, read func() (string, error)) (string, error) {
-	var line string
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		line, err = read()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return line, err
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	}
+	return answer == "y" || answer == "yes", nil
 }
 
 // AskNewPassphrase reads a passphrase, twice if a user types it.
@@ -121,11 +106,15 @@ func (con *Console) AskSecret(ctx context.Context, prompt string) (_ string, err
 			return string(line), err
 		}
 	}
-	line, err := awaitLine(ctx, read)
-	if err != nil && !errors.Is(err, context.Cause(ctx)) {
-		err = fmt.Errorf("read the passphrase: %w", err)
+	var line string
+	switch err := await.Call(ctx, func() (err error) { line, err = read(); return err }); {
+	case err == nil:
+		return line, nil
+	case errors.Is(err, context.Cause(ctx)):
+		return "", err
+	default:
+		return "", fmt.Errorf("read the passphrase: %w", err)
 	}
-	return line, err
 }
 
 // nextInputLine returns a line of standard input without its line ending, or a byte-order mark as PowerShell adds it. At the end of

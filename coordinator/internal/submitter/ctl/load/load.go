@@ -26,6 +26,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/tools"
@@ -105,7 +106,7 @@ func Build(ctx context.Context, con *console.Console, login *logins.Login, s Sou
 		return nil, err
 	}
 	job := &Built{Draft: d}
-	return job, draft.Interruptibly(ctx, func() (err error) {
+	return job, await.Call(ctx, func() (err error) {
 		job.Build, job.Plan, err = local.Build(d.Spec)
 		return err
 	})

@@ -31,6 +31,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
@@ -208,7 +209,7 @@ func translate(ctx context.Context, con *console.Console, args []string, o paral
 		return nil, nil, err
 	}
 	var translated *parallel.Job
-	if err := draft.Interruptibly(ctx, func() (err error) {
+	if err := await.Call(ctx, func() (err error) {
 		if translated, err = parallel.Translate(typed, con.Stdin, o.job); err != nil || o.job.PipedFile == "" {
 			return err
 		}

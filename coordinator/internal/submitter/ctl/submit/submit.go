@@ -27,6 +27,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/upload"
 )
@@ -199,7 +200,7 @@ func readingProgress(ctx context.Context, con *console.Console, spec *jobfile.Sp
 		read.Store(0)
 		expected.Store(0)
 		defer con.ShowBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
-		return draft.Interruptibly(ctx, step)
+		return await.Call(ctx, step)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -134,26 +136,8 @@ func (p PackageList) keys() []key {
 	return withoutEmpty([]key{{"packages", p.Specs}, {"environment", p.Environment}, {"wheels", p.Wheels}})
 }
 
-func withoutEmpty(all []key) (present []key) {
-	for _, k := range all {
-		var length int
-		switch value := k.value.(type) {
-		case string:
-			length = len(value)
-		case bareWord:
-			length = len(value)
-		case []string:
-			length = len(value)
-		case [][]string:
-			length = len(value)
-		case []key:
-			length = len(value)
-		}
-		if length > 0 {
-			present = append(present, k)
-		}
-	}
-	return present
+func withoutEmpty(all []key) []key {
+	return slices.DeleteFunc(all, func(k key) bool { return reflect.ValueOf(k.value).Len() == 0 })
 }
 
 // noPosition is the token of a value that stands in no file.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 )
 
@@ -39,9 +40,7 @@ func newProject(j *Job) *project {
 	for i, names := range [][]string{j.PerUnit, j.Shared} {
 		for _, name := range names {
 			p.sent[name] = i == 1
-			for dir := path.Dir(name); dir != "." && !p.folders[dir]; dir = path.Dir(dir) {
-				p.folders[dir] = true
-			}
+			folders.AddWithParents(p.folders, path.Dir(name))
 		}
 	}
 	return p
