@@ -2,11 +2,13 @@ package ledger
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 	"unique"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
 
@@ -241,32 +243,23 @@ func (l *Ledger) insert(r *report, entries []entry) {
 }
 
 // byBundle iterates over sorted entries, those of one bundle at a time.
-func (l *Ledger) byBundle(all []entry) func(yield func(uint64, []entry) bool) {
-	return func(yield func(uint64, []entry) bool) {
-		for entries := all; len(entries) > 0; {
-			i, _ := l.terms.index(entries[0].unit) // entriesOf has seen that it is there
-			n := 1
-			for n < len(entries) && l.inBundle(i, entries[n].unit) {
-				n++
-			}
-			if !yield(i, entries[:n:n]) {
-				return
-			}
-			entries = entries[n:]
-		}
-	}
+func (l *Ledger) byBundle(all []entry) iter.Seq2[uint64, []entry] {
+	return lists.Groups(all, func(e *entry) uint64 {
+		i, _ := l.terms.index(e.unit) // entriesOf has checked that the unit belongs to the shard.
+		return i
+	})
 }
 
-func (l *Ledger) inBundle(i, unit uint64) bool {
-	j, _ := l.terms.index(unit)
-	return i == j
+// byUnit iterates over sorted entries, those of one unit at a time.
+func byUnit(entries []entry) iter.Seq2[uint64, []entry] {
+	return lists.Groups(entries, func(e *entry) uint64 { return e.unit })
 }
 
 // insertInto adds sorted entries to a bundle and counts anew the units that they are about.
 func (l *Ledger) insertInto(i uint64, add []entry) {
 	b := l.bundle(i)
-	for e := range byUnit(add) {
-		l.count(i, b.of(e[0].unit), e[0].unit, -1)
+	for unit := range byUnit(add) {
+		l.count(i, b.of(unit), unit, -1)
 	}
 	last := len(b.entries)
 	b.entries = append(b.entries, add...)
@@ -277,8 +270,8 @@ func (l *Ledger) insertInto(i uint64, add []entry) {
 		l.pageOf(i).trimmed = true
 	}
 	l.loaded += len(b.entries) - last
-	for e := range byUnit(add) {
-		l.count(i, b.of(e[0].unit), e[0].unit, +1)
+	for unit := range byUnit(add) {
+		l.count(i, b.of(unit), unit, +1)
 	}
 }
 
@@ -290,8 +283,8 @@ func (l *Ledger) trim(b *bundle, added []entry) {
 	}
 	by := added[0].report.author
 	lasts := map[uint64]place{} // of units of which the author says too much
-	for e := range byUnit(added) {
-		all := b.of(e[0].unit)
+	for unit := range byUnit(added) {
+		all := b.of(unit)
 		if len(all) <= l.terms.most() {
 			continue
 		}
@@ -302,7 +295,7 @@ func (l *Ledger) trim(b *bundle, added []entry) {
 			}
 		}
 		if last, tooMany := l.terms.last(said); tooMany {
-			lasts[e[0].unit] = last
+			lasts[unit] = last
 		}
 	}
 	if len(lasts) == 0 {
@@ -348,22 +341,6 @@ func (b *bundle) of(unit uint64) []entry {
 		to++
 	}
 	return b.entries[from:to]
-}
-
-// byUnit iterates over sorted entries, those of one unit at a time.
-func byUnit(entries []entry) func(yield func([]entry) bool) {
-	return func(yield func([]entry) bool) {
-		for len(entries) > 0 {
-			n := 1
-			for n < len(entries) && entries[n].unit == entries[0].unit {
-				n++
-			}
-			if !yield(entries[:n]) {
-				return
-			}
-			entries = entries[n:]
-		}
-	}
 }
 
 // count adds a unit to the tally, or takes it out: by is 1 or -1.
@@ -422,9 +399,9 @@ func (l *Ledger) recount() {
 		for i := p.first; i < p.end; i++ {
 			_, n := l.terms.bundleUnits(i)
 			l.setOpen(i, n)
-			for e := range byUnit(l.bundle(i).entries) {
-				l.count(i, nil, e[0].unit, -1)
-				l.count(i, e, e[0].unit, +1)
+			for unit, e := range byUnit(l.bundle(i).entries) {
+				l.count(i, nil, unit, -1)
+				l.count(i, e, unit, +1)
 			}
 		}
 		if wasPartial {

@@ -130,8 +130,8 @@ func (l *Ledger) reload(p *page) bool {
 		slices.SortFunc(b.entries, compare)
 		l.loaded += len(b.entries)
 		_, b.open = l.terms.bundleUnits(p.first + uint64(k))
-		for e := range byUnit(b.entries) {
-			if l.judge(e, e[0].unit).status != Open {
+		for unit, e := range byUnit(b.entries) {
+			if l.judge(e, unit).status != Open {
 				b.open--
 			}
 		}

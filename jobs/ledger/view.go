@@ -151,8 +151,8 @@ func (l *Ledger) OpenUnits(bundle uint64, now time.Time) []uint64 {
 	units := make([]uint64, 0, b.open)
 	next, n := l.terms.bundleUnits(i)
 	end := next + n
-	for e := range byUnit(b.entries) {
-		for ; next < e[0].unit; next++ {
+	for unit, e := range byUnit(b.entries) {
+		for ; next < unit; next++ {
 			units = append(units, next)
 		}
 		if l.judge(e, next).status == Open {
@@ -187,8 +187,8 @@ func (l *Ledger) openFailures(bundle uint64) func(yield func(*entry) bool) {
 		if !ok || !l.hasOpen(i) {
 			return
 		}
-		for run := range byUnit(l.load(i).entries) {
-			if l.judge(run, run[0].unit).status != Open {
+		for unit, run := range byUnit(l.load(i).entries) {
+			if l.judge(run, unit).status != Open {
 				continue
 			}
 			for j := range run {

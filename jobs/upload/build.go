@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/jobdir"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -96,10 +97,7 @@ func (b *Build) derive(inputs []manifest.Input) *builder {
 	m := *b.Manifest
 	m.Inputs, m.Features = jobs.Blob{}, slices.DeleteFunc(slices.Clone(m.Features), func(name string) bool { return name == manifest.FeaturePacked })
 	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress, packs: b.packs}}
-	named := make(map[jobs.Blob]bool, len(inputs))
-	for _, blob := range m.Blobs() {
-		named[blob] = true
-	}
+	named := lists.Set(m.Blobs())
 	for _, in := range inputs {
 		named[in.Blob] = true
 	}

@@ -1,11 +1,14 @@
 package blobs
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -50,4 +53,9 @@ func (s *Dir) Crowd(n int, author jobs.AgentID) {
 		d := jobs.DigestOf(fmt.Append(nil, i))
 		s.add(Claim{Job: jobs.JobID{1}, Kind: Pack, Author: author}, jobs.Blob{Digest: d, Size: 1}, time.Now())
 	}
+}
+
+// Replicate is Place for exactly these members, of which need must take the blob.
+func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []peer.Member, need int) ([]record.Envelope, error) {
+	return c.placeBlob(ctx, header{claim: claim, blob: b}, c.giveTo, goal{ranked: to, copies: len(to), need: need, grace: usualGrace})
 }

@@ -34,17 +34,11 @@ func Patience(size int64) time.Duration { return time.Duration(size/(64<<10)) * 
 
 var errNoHolder = errors.New("no agent is here that could hold it")
 
-// Replicate gives a blob, which must be in the local store for the job, to all the members at the same time and returns the
-// verified receipts. This peer may be among the members. Once need of them have it, Replicate waits as long again for the others,
-// and at least two seconds. Transfers that have begun by then continue in the background. When fewer than need have the blob, the
-// error has the reasons, and is of kind Unavailable.
-func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []peer.Member, need int) ([]record.Envelope, error) {
-	return c.placeBlob(ctx, header{claim: claim, blob: b}, c.giveTo, goal{ranked: to, copies: len(to), need: need, grace: usualGrace})
-}
-
-// Place is Replicate for a pack, program or input, and the members that should hold it. If too few of the first choices take it,
-// or if they are silent or busy, the next are asked as well. Peers that were late a moment ago come last. An agent with room keeps
-// one replica of a pack itself; see peer.PreferHolder. It needs peer.Needed receipts.
+// Place gives a pack, program or input from the local store to the members that should hold it, and returns the verified receipts.
+// If too few of the first choices take it, or if they are silent or busy, the next are asked as well. Peers that were late a moment
+// ago come last. An agent with room keeps one replica of a pack itself; see peer.PreferHolder.
+// Once peer.Needed members have the blob, Place waits as long again for the others, and at least two seconds. Transfers that have
+// begun by then continue in the background. With too few receipts, the error has the reasons, and is of kind Unavailable.
 func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error) {
 	ranked := c.rankHolders(b, members)
 	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == c.self }); i >= 0 && claim.Kind == Pack && isHalfEmpty(c.store) {

@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -210,10 +211,7 @@ func (n *Node) deleteBlobsOf(list []jobs.JobID) error {
 	if len(list) == 0 {
 		return nil
 	}
-	listed := map[jobs.JobID]bool{}
-	for _, job := range list {
-		listed[job] = true
-	}
+	listed := lists.Set(list)
 	return n.Blobs.Drop(func(_ jobs.Digest, c blobs.Claim) bool { return listed[c.Job] })
 }
 

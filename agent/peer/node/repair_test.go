@@ -154,7 +154,7 @@ func (o *office) moved() int64 {
 	sum := int64(0)
 	for _, n := range o.nodes {
 		if n != nil {
-			sum += n.Repaired()
+			sum += n.replicator.Budget.Moved()
 		}
 	}
 	return sum
@@ -809,7 +809,7 @@ func TestP11BlobsOfOneAgent(t *testing.T) {
 			b, c := jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, blobs.Claim{Job: o.job, Kind: kind}
 			from := o.nodes[0]
 			o.must(from.Blobs.Put(c, b, bytes.NewReader(data)))
-			_, err := from.Client.Replicate(o.t.Context(), c, b, slices.DeleteFunc(from.Members(), from.isSelf), 1)
+			_, err := from.Client.Place(o.t.Context(), c, b, slices.DeleteFunc(from.Members(), from.isSelf))
 			return err
 		}
 		for i := range byte(3) {

@@ -58,9 +58,6 @@ func (n *Node) CountedBlobs(shard jobs.ShardID) (peer.BlobCounts, bool) {
 	return n.repairer.Counts(shard)
 }
 
-// Repaired returns how many bytes this peer has moved for repair since it started.
-func (n *Node) Repaired() int64 { return n.replicator.Budget.Moved() }
-
 // NewHandover starts to hand this agent's blobs over to the rest of the pool. It is for package agent.
 func (n *Node) NewHandover() *replica.Handover {
 	return replica.NewHandover(n.replicator, n.Store.Notes)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -42,7 +43,7 @@ func (s *ArchiveService) Pull(req *gridv1.PullArchiveRequest, stream gridv1.Arch
 	if err != nil {
 		return err
 	}
-	keys, err := s.store.archive.KeysToSend(slices.Collect(maps.Keys(setOf(list))))
+	keys, err := s.store.archive.KeysToSend(slices.Collect(maps.Keys(lists.Set(list))))
 	if err != nil {
 		return err
 	}

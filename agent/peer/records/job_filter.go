@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -56,7 +57,7 @@ func jobFilterFromProto(p *gridv1.JobFilter) (*jobFilter, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "request about %d jobs, at most %d are allowed", n, MaxJobs)
 	}
 	f := &jobFilter{
-		families: map[jobs.JobID]bool{}, prefixes: setOf(p.GetIdPrefixes()), names: setOf(p.GetNameChecksums()),
+		families: map[jobs.JobID]bool{}, prefixes: lists.Set(p.GetIdPrefixes()), names: lists.Set(p.GetNameChecksums()),
 		recent: int(min(p.GetRecent(), MaxJobs)),
 	}
 	for _, raw := range p.GetFamilies() {
@@ -67,14 +68,6 @@ func jobFilterFromProto(p *gridv1.JobFilter) (*jobFilter, error) {
 		f.addFamily(id)
 	}
 	return f, nil
-}
-
-func setOf[T comparable](list []T) map[T]bool {
-	set := make(map[T]bool, len(list))
-	for _, item := range list {
-		set[item] = true
-	}
-	return set
 }
 
 func (f *jobFilter) addFamily(id jobs.JobID) {

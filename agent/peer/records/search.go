@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -30,7 +31,7 @@ func (q Query) NewestArchived(perSubmitter int) ([]jobs.JobID, error) {
 
 // WithIDPrefix returns the live jobs whose IDs begin with at least MinIDPrefix lower-case hexadecimal digits.
 func (q Query) WithIDPrefix(prefix string) ([]Job, error) {
-	list, err := q.search(&jobFilter{families: map[jobs.JobID]bool{}, prefixes: setOf(NameFilter(prefix).GetIdPrefixes())})
+	list, err := q.search(&jobFilter{families: map[jobs.JobID]bool{}, prefixes: lists.Set(NameFilter(prefix).GetIdPrefixes())})
 	return slices.DeleteFunc(list, func(job Job) bool { return !strings.HasPrefix(job.ID.String(), prefix) }), err
 }
 
@@ -88,7 +89,7 @@ func (s *Store) ArchivedIDs() ([]jobs.JobID, error) {
 
 // withArchived adds those of some jobs to a list that are archived and not in it yet. The list stays sorted by age.
 func (q Query) withArchived(list []*summary, of archive.Submitters, ids []jobs.JobID) ([]*summary, error) {
-	missing := setOf(ids)
+	missing := lists.Set(ids)
 	for _, job := range list {
 		delete(missing, job.ID)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
 
@@ -18,15 +19,10 @@ type Why struct {
 // Explain reads the texts of failures from the reports that they come from, each report once. It sorts what it is given.
 func (s *Store) Explain(failures []Why) error {
 	slices.SortFunc(failures, func(a, b Why) int { return a.From.ID.Compare(b.From.ID) })
-	for len(failures) > 0 {
-		id, n := failures[0].From.ID, 1
-		for n < len(failures) && failures[n].From.ID == id {
-			n++
-		}
-		if err := s.explain(id, failures[:n]); err != nil {
+	for report, group := range lists.Groups(failures, func(w *Why) jobs.Digest { return w.From.ID }) {
+		if err := s.explain(report, group); err != nil {
 			return err
 		}
-		failures = failures[n:]
 	}
 	return nil
 }

@@ -191,11 +191,7 @@ func (s *Steward) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.retireTrials()
-	for shard := range s.shards {
-		if !s.o.Store.IsRunnable(shard.Job) {
-			delete(s.shards, shard)
-		}
-	}
+	maps.DeleteFunc(s.shards, func(shard jobs.ShardID, _ *lender) bool { return !s.o.Store.IsRunnable(shard.Job) })
 	maps.DeleteFunc(s.runLogs, func(shard jobs.ShardID, _ *runLog) bool { return !s.o.Store.IsRunnable(shard.Job) })
 	s.notes.dropAll(func(shard jobs.ShardID) bool { return !s.o.Store.IsRunnable(shard.Job) })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -14,10 +15,7 @@ func (s *Service) checkRetry(id jobs.JobID, m *manifest.Manifest, known [][]byte
 	if len(known) == 0 {
 		return nil
 	}
-	units := make(map[uint64]bool, len(m.Rerun.Units))
-	for _, n := range m.Rerun.Units {
-		units[n] = true
-	}
+	units := lists.Set(m.Rerun.Units)
 	for _, other := range s.o.Store.RunnableJobs() {
 		rerun := other.Manifest.Rerun
 		if rerun == nil || rerun.Of != m.Rerun.Of || other.Manifest.Submitter != m.Submitter || other.ID == id {

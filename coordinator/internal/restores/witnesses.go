@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -61,7 +62,7 @@ func (d *Detector) exchange(ctx context.Context) {
 	latest, awaited := d.history.Latest, d.awaited
 	d.mu.Unlock()
 	slices.SortFunc(agents, func(a, b peer.Member) int {
-		return cmp.Or(trueFirst(a.Reachable, b.Reachable), trueFirst(awaited[a.ID], awaited[b.ID]), cmp.Compare(a.Class, b.Class), a.ID.Compare(b.ID))
+		return cmp.Or(lists.TrueFirst(a.Reachable, b.Reachable), lists.TrueFirst(awaited[a.ID], awaited[b.ID]), cmp.Compare(a.Class, b.Class), a.ID.Compare(b.ID))
 	})
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
@@ -77,14 +78,4 @@ func (d *Detector) exchange(ctx context.Context) {
 		})
 	}
 	calls.Wait()
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }

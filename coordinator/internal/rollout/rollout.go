@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/agent/release"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -164,18 +165,11 @@ func (r *rollout) haltReason(now time.Time) string {
 	case r.obstacle != "":
 		return r.obstacle
 	case failed > 0:
-		return fmt.Sprintf("the upgrade has failed on %s", countMachines(failed))
+		return fmt.Sprintf("the upgrade has failed on %s", program.Count(failed, "machine"))
 	case silent > 0:
-		return fmt.Sprintf("%s did not report within %d minutes after the installation began", countMachines(silent), int(reportTimeout.Minutes()))
+		return fmt.Sprintf("%s did not report within %d minutes after the installation began", program.Count(silent, "machine"), int(reportTimeout.Minutes()))
 	}
 	return ""
-}
-
-func countMachines(n int) string {
-	if n == 1 {
-		return "1 machine"
-	}
-	return fmt.Sprintf("%d machines", n)
 }
 
 // resume ends a pause, and excuses the attempts that have halted the rollout.

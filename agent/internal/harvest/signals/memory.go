@@ -1,6 +1,9 @@
 package signals
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // memory tells what is left, and whether somebody waits for it.
 type memory struct{ o Options }
@@ -8,11 +11,14 @@ type memory struct{ o Options }
 func newMemory(o Options) *memory { return &memory{o} }
 
 func (m *memory) read(now time.Time) (Reading[Memory], error) {
-	total, available, err := memoryLeft(m.o)
+	v, err := virtualMemory(m.o)
 	if err != nil {
 		return Reading[Memory]{}, err
 	}
-	reading := Reading[Memory]{At: now, Value: Memory{Total: total, Available: available}}
+	if v.Total == 0 {
+		return Reading[Memory]{}, errors.New("the system tells no memory")
+	}
+	reading := Reading[Memory]{At: now, Value: Memory{Total: int64(v.Total), Available: int64(v.Available)}}
 	if p, ok := pressureOf(m.o.Root, "memory"); ok {
 		reading.Value.Pressure = p.share
 	}

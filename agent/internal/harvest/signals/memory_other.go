@@ -2,20 +2,8 @@
 
 package signals
 
-import (
-	"errors"
+import "github.com/shirou/gopsutil/v3/mem"
 
-	"github.com/shirou/gopsutil/v3/mem"
-)
-
-// memoryLeft returns bytes.
-func memoryLeft(o Options) (total, available int64, err error) {
-	v, err := mem.VirtualMemoryWithContext(under(o))
-	if err != nil {
-		return 0, 0, err
-	}
-	if v.Total == 0 {
-		return 0, 0, errors.New("the system tells no memory")
-	}
-	return int64(v.Total), int64(v.Available), nil
+func virtualMemory(o Options) (*mem.VirtualMemoryStat, error) {
+	return mem.VirtualMemoryWithContext(under(o))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/steward"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -93,10 +94,7 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 // SetCopies records which bundles are copies, and which are backstops. It must follow each call of Accept. A unit that resumes
 // after being parked never counts as a copy.
 func (t *Table) SetCopies(copies []*gridv1.Run, backstops []uint64) {
-	listed := map[uint64]bool{}
-	for _, number := range Numbers(copies) {
-		listed[number] = true
-	}
+	listed := lists.Set(Numbers(copies))
 	backstops = backstops[:min(len(backstops), steward.MaxLease)]
 	for number, b := range t.bundles {
 		b.isCopy = listed[number] && b.state == active

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -114,8 +115,8 @@ func (s *Share) Rank(turns []*Turn, now time.Time) {
 // One person's jobs go by priority, and then take turns, starting with the oldest.
 func (t *Turn) Compare(other *Turn) int {
 	return cmp.Or(
-		trueFirst(t.Preferred, other.Preferred),
-		trueFirst(t.allowance > 0, other.allowance > 0),
+		lists.TrueFirst(t.Preferred, other.Preferred),
+		lists.TrueFirst(t.allowance > 0, other.allowance > 0),
 		cmp.Compare(t.usedSeconds, other.usedSeconds),
 		cmp.Compare(t.lot, other.lot),
 		cmp.Compare(other.Priority, t.Priority),
@@ -123,14 +124,4 @@ func (t *Turn) Compare(other *Turn) int {
 		t.Created.Compare(other.Created),
 		jobs.Digest(t.Job).Compare(jobs.Digest(other.Job)),
 	)
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }

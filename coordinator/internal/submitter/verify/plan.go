@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -95,11 +96,7 @@ func (q *inquiry) mostDisputed() map[jobs.AgentID]bool {
 		}
 	}
 	ranked := slices.SortedFunc(maps.Keys(disputes), func(a, b jobs.AgentID) int { return cmp.Or(disputes[b]-disputes[a], a.Compare(b)) })
-	most := map[jobs.AgentID]bool{}
-	for _, pc := range ranked[:min(len(ranked), len(q.available)/4)] {
-		most[pc] = true
-	}
-	return most
+	return lists.Set(ranked[:min(len(ranked), len(q.available)/4)])
 }
 
 // widen gathers more evidence about the PCs that were outvoted: more of their own units or, if they have too few, runs on them of
@@ -162,7 +159,7 @@ func (q *inquiry) batches(requests []request) []Batch {
 	}
 	var groups []*group
 	place := func(r request) {
-		least, allowed := (len(r.on)+1)/2, setOf(r.on)
+		least, allowed := (len(r.on)+1)/2, lists.Set(r.on)
 		for _, g := range groups {
 			common := slices.DeleteFunc(slices.Clone(g.on), func(pc jobs.AgentID) bool { return !allowed[pc] })
 			if len(common) >= max(g.least, least) {
@@ -177,19 +174,11 @@ func (q *inquiry) batches(requests []request) []Batch {
 	}
 	batches := make([]Batch, len(groups))
 	for i, g := range groups {
-		on := setOf(g.on)
+		on := lists.Set(g.on)
 		batches[i] = Batch{
 			Units: slices.Compact(slices.Sorted(slices.Values(g.units))),
 			Avoid: slices.DeleteFunc(q.pcs(), func(pc jobs.AgentID) bool { return on[pc] }),
 		}
 	}
 	return batches
-}
-
-func setOf(pcs []jobs.AgentID) map[jobs.AgentID]bool {
-	set := make(map[jobs.AgentID]bool, len(pcs))
-	for _, pc := range pcs {
-		set[pc] = true
-	}
-	return set
 }

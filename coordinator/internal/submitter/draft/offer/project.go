@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/jobs/lists"
 )
 
 // project is a job together with its folder.
@@ -60,11 +61,7 @@ func lookupKey(name string) string {
 // sentIn returns the set of the sent files with a prefix such as data/. Small sets are much faster than one of a million paths.
 func (p *project) sentIn(prefix string) map[string]bool {
 	names := p.sent[lookupKey(prefix)]
-	set := make(map[string]bool, len(names))
-	for _, name := range names {
-		set[name] = true
-	}
-	return set
+	return lists.Set(names)
 }
 
 func (p *project) hasSentFiles(dir string) bool { return p.sentFolders[lookupKey(dir)] }

@@ -130,7 +130,7 @@ type collection struct {
 }
 
 func (c *collection) deliverAll() error {
-	for versions := range c.files.byKey() {
+	for _, versions := range c.files.byKey() {
 		file := &versions[0]
 		reason, replaceable, err := c.deliver(file, versions[1:])
 		if errors.Is(err, syscall.EIO) {

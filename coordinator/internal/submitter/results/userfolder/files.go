@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // unitFile is a result file and its state in one call of Collect.
@@ -54,19 +55,8 @@ func FileNames(from *results.Folder) ([]string, error) {
 }
 
 // byKey iterates over the groups of files that have the same key.
-func (l fileList) byKey() iter.Seq[fileList] {
-	return func(yield func(fileList) bool) {
-		for rest := l; len(rest) > 0; {
-			n := 1
-			for n < len(rest) && rest[n].key == rest[0].key {
-				n++
-			}
-			if !yield(rest[:n]) {
-				return
-			}
-			rest = rest[n:]
-		}
-	}
+func (l fileList) byKey() iter.Seq2[string, fileList] {
+	return lists.Groups(l, func(file *unitFile) string { return file.key })
 }
 
 func (l fileList) search(key string) (int, bool) {
@@ -147,7 +137,7 @@ func Repeated(from *results.Folder, except []string) (names []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	for versions := range files.byKey() {
+	for _, versions := range files.byKey() {
 		first := &versions[0]
 		if len(versions) == 1 || first.Size == 0 || databaseOf(first.Path) != "" || strings.HasSuffix(first.Path, "-shm") {
 			continue
