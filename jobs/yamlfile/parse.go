@@ -8,12 +8,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"idlegrid/jobs/textfile"
-
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"idlegrid/jobs/textfile"
 )
 
 const (
@@ -42,7 +42,7 @@ func Parse(text []byte, what string) (body ast.Node, problem *Problem) {
 			body, problem = nil, &Problem{Message: fmt.Sprintf("cannot be read as YAML: %v", Clip(fmt.Sprint(p)))}
 		}
 	}()
-	tokens, problem := tokenize(string(text))
+	tokens, problem := tokenize(strings.TrimLeft(string(text), "\ufeff")) // Tools may repeat the mark.
 	if problem != nil {
 		return nil, problem
 	}

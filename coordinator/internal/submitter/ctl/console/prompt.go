@@ -14,7 +14,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/keyboard"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
-	"idlegrid/jobs/textfile"
 )
 
 // MayAsk reports whether standard input and standard error are both terminals.
@@ -126,5 +125,5 @@ func (con *Console) nextInputLine() (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
-	return textfile.Decode(strings.TrimRight(line, "\r\n")), nil
+	return strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "\uFEFF"), nil // Other bytes must stay, because keys depend on them.
 }

@@ -405,6 +405,7 @@ func TestLoadAcceptsOddForms(t *testing.T) {
 	for _, yaml := range []string{
 		"---\n" + minimal + "...\n",
 		"\ufeff" + minimal,
+		"\ufeff\ufeff" + minimal,
 		utf16(minimal, binary.LittleEndian),
 		utf16(minimal, binary.BigEndian),
 		strings.ReplaceAll(minimal, "\n", "\r\n"),
