@@ -53,14 +53,14 @@ class Calls(GridTest):
         }.items():
             with self.subTest(expression), self.assertRaisesRegex(idlegrid.RiskError, re.escape(warning)):
                 self.call(f"def f(x): return {expression}", Path("data"))
-        with self.assert_risks(r"missing:data\*.csv", r"data\*.csv (mentioned in an argument, with a backslash)"):
+        with self.assert_risks("missing:data/*.csv", r"data\*.csv (mentioned in an argument, with a backslash)"):
             self.call("def f(x): return glob.glob(x)", r"data\*.csv")
         self.call(r"def f(x): return str(x).split('\\')", Path("data"))
         self.assertIn("note: calls lack the backslash as a separator", self.stderr.getvalue())
 
     def test_other_strings_and_windows_pcs_cause_none(self) -> None:
         self.grid.files_server = _judge()
-        self.call(r"def f(x): return r'data\d+', r'\w*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
+        self.call(r"def f(x): return r'data\d+', r'\d*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
         self.assertNotIn("warning", self.stderr.getvalue())
         for options in ({"platforms": "win-64"}, {"local": True}):
             self.call(r"def f(): return glob.glob(r'data\*.csv')", inputs="data", **options)

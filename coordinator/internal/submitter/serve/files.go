@@ -9,7 +9,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/companions"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 // answer handles a request about the user's files, and returns its only event.
@@ -111,6 +113,9 @@ func lacksOf(missing []unsent.Missing) []draft.Lack {
 	lacks := make([]draft.Lack, len(missing))
 	for i, m := range missing {
 		lacks[i] = draft.Lack{Missing: m, Topic: m.Risk().Name}
+		if m.Kind == unsent.Spelling { // Python users accept the risk under the relative glob, which needs no raw string.
+			lacks[i].Topic = notice.MissingFile.About(winpath.Appended(m.Name)).Name
+		}
 	}
 	return lacks
 }

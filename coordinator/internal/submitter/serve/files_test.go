@@ -78,6 +78,16 @@ func TestUnsentRequest(t *testing.T) {
 	})
 }
 
+func TestRisksOfWindowsPathsHaveSlashes(t *testing.T) {
+	for name, want := range map[string]string{
+		`data\*.csv`: "data/*.csv", `.\a.csv`: "a.csv", `*\a.csv`: "a.csv", `\a.csv`: "a.csv", "*/A.csv": "A.csv", "Data/": "Data",
+	} {
+		if got := lacksOf([]unsent.Missing{{Kind: unsent.Spelling, Name: name}})[0].Topic; got != "missing:"+want {
+			t.Errorf("%s: got %s, want missing:%s", name, got, want)
+		}
+	}
+}
+
 func TestReviewRequest(t *testing.T) {
 	names := func(list []unsent.Missing) (text string) {
 		for _, m := range list {

@@ -13,6 +13,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/draft/winpath"
 )
 
 // maxListings bounds the folders that one search lists, because a job may lie in a very large tree.
@@ -179,7 +180,8 @@ func (f *finder) checkOutside(m mention) {
 		name = filepath.Join(f.job.Dir, name)
 	}
 	// On Windows, a look at \\server\share would log in to that server.
-	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" {
+	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" ||
+		repeatedClass.MatchString(m.text) && !winpath.HasExtension(m.text) {
 		return
 	}
 	if found, _ := filepath.Glob(name); len(found) > 0 { // An invalid pattern names no file.

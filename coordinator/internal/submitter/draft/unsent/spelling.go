@@ -12,6 +12,8 @@ import (
 var (
 	// appendedGlob matches the text that a script appends to a computed folder, as in folder + r"\*.csv".
 	appendedGlob = regexp.MustCompile(`^\*?\\[\w-]*\*[\w-]*\.\w+$`)
+	// repeatedClass matches the start of a regular expression such as \d*, which is also a valid glob.
+	repeatedClass = regexp.MustCompile(`^\\[dswDSW]\*`)
 	// folderOrExtension tells a path with slashes from most labels and regular expressions.
 	folderOrExtension = regexp.MustCompile(`^(\./)?[\pL\pN_][^/*?]*/|^\./[\pL\pN_]|[^/]\.\w+$`)
 )
@@ -34,7 +36,7 @@ func (f *finder) isWindowsPath(m mention) bool {
 	case winpath.New: // "results\nTotal" is a message, even if there is such a folder.
 		return winpath.HasExtension(m.text) || strings.HasSuffix(m.text, `\*`)
 	default:
-		return appendedGlob.MatchString(m.text)
+		return appendedGlob.MatchString(m.text) && (!f.job.GetsPaths || !repeatedClass.MatchString(m.text)) // See differsBelowArgument.
 	}
 }
 
@@ -68,7 +70,7 @@ func (f *finder) differsBelowArgument(text string) bool {
 			return true
 		}
 	}
-	pattern := "**/" + strings.TrimPrefix(strings.TrimPrefix(path.Clean(name), "*/"), "/") + "/**"
+	pattern := "**/" + winpath.Appended(text) + "/**"
 	lowerCase := strings.ToLower(pattern)
 	for name := range f.sent {
 		if matches(lowerCase, strings.ToLower(name)) && (hasBackslash || !matches(pattern, name)) {

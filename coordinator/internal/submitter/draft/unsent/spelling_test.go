@@ -31,6 +31,9 @@ func TestNamesThatAScriptMayAppendToItsArguments(t *testing.T) {
 	j := Job{Dir: newFolder(t, "sub/data/a.csv unsent/b.txt"), Shared: []string{"sub/data/a.csv"}, IgnoresCase: true, RunsOnLinux: true, GetsPaths: true}
 	for code, want := range map[string]string{
 		`x.glob('*.CSV')`:                       "*.CSV",
+		`findall('\\d*.csv', x)`:                "",
+		`sub('\\s*', '', x)`:                    "", // As a glob, it matches the folder sub.
+		`x + '\\a*.csv'`:                        `\a*.csv`,
 		`x / 'A.csv'`:                           "A.csv",
 		`x / 'DATA/*'`:                          "DATA/*",
 		`x + '\\data\\a.csv'`:                   `\data\a.csv`,

@@ -60,6 +60,11 @@ func Classify(folder fs.FS, text string) Kind {
 // ToSlash replaces all backslashes by slashes.
 func ToSlash(text string) string { return strings.ReplaceAll(text, `\`, "/") }
 
+// Appended returns the part of a path that follows a computed folder, such as a.csv for *\a.csv or \a.csv. It has slashes.
+func Appended(text string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(path.Clean(ToSlash(text)), "*/"), "/")
+}
+
 // HasExtension reports whether a text ends like the name of a file.
 func HasExtension(text string) bool { return extension.MatchString(text) }
 
