@@ -32,7 +32,7 @@ func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	return subset.finish(false)
 }
 
-// table returns a copy of the job's unit table, or an empty one.
+// table returns the job's unit table, or an empty one. It shares the build's bytes.
 func (b *Build) table() (*manifest.Table, error) {
 	i := slices.IndexFunc(b.Inputs, func(in manifest.Input) bool { return in.Role == manifest.RoleTable })
 	if i < 0 {

@@ -42,7 +42,7 @@ func (s *Dir) load() error {
 		if c.Kind == Checkpoint { // the age of a claim matters only for these
 			since = written
 		} else if touched[d] { // The blob's time is reset below, so the ref records this for the next start.
-			err = errors.Join(err, ignorePermission(s.root.Chtimes(refName(c, d), neverVerified, neverVerified)))
+			err = errors.Join(err, jobs.Ignore(s.root.Chtimes(refName(c, d), neverVerified, neverVerified), fs.ErrPermission))
 		}
 		if s.add(c, jobs.Blob{Digest: d, Size: size}, since) {
 			s.used += size
@@ -57,7 +57,7 @@ func (s *Dir) load() error {
 		} else if touched[d] {
 			s.saw(d, neverVerified) // It may have been overwritten, so no recent verification counts.
 			// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
-			err = errors.Join(err, ignorePermission(s.setFileTime(d.String())))
+			err = errors.Join(err, jobs.Ignore(s.setFileTime(d.String()), fs.ErrPermission))
 		}
 	}
 	return err
@@ -88,10 +88,6 @@ func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, er
 		sizes[d], touched[d] = info.Size(), info.ModTime().Unix() != fileTime
 	}
 	return sizes, err
-}
-
-func ignorePermission(err error) error {
-	return jobs.Ignore(err, fs.ErrPermission)
 }
 
 // refTime returns the modification time of a ref, or now if that is unknown or in the future.

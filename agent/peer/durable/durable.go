@@ -109,9 +109,4 @@ func writeNew(dir *os.Root, name string, perm fs.FileMode, write func(io.Writer)
 }
 
 // IgnoreMissing returns nil if err means that a file does not exist, and otherwise err.
-func IgnoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
+func IgnoreMissing(err error) error { return jobs.Ignore(err, fs.ErrNotExist) }

@@ -7,7 +7,7 @@
 //	job           a job as its user sees it, with its retries and reused results
 //	gridclient    the login, peers, and the records and blobs of one manifest, each in a package below it
 //
-// The others each do one thing without the grid. draft decides what goes with a job; the packages below it load the job and choose its files.
+// The others each do one thing without the grid. draft decides what goes with a job; the packages below it read job.yaml and every kind of input.
 // keyboard asks the user a question.
 // risk matches the reasons to stop a command with those that the user has accepted.
 // local runs it on this machine, results stores its results, reuse caches them, and verify plans and judges checks.

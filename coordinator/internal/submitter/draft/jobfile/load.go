@@ -8,12 +8,12 @@
 //
 // Every file of the user enters a job here, through the fileSet in files.go:
 //
-//   - A new source of units, like files, table or split, is a method of unitLoader, and is listed in units.go. The code that reads its
+//   - A new source of units, like files, table or split, is a method of unitLoader, and is listed in unitSources. The code that reads its
 //     format belongs in package sheet.
 //   - A new way to name files, like inputs or stdin, is a method of commandLoader in command.go.
 //   - A new way to find files that the job does not name is a step of Document.Load, as imports and companions are.
 //
-// A new key also goes into Keys and schema.json.
+// A new key also goes into schema.json, and into Keys if it is at the top level.
 package jobfile
 
 import (

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// pullStallTimeout ends a pull from a peer that keeps sending, but supplies no further valid record. A silent peer gets CallTimeout.
+	// pullStallTimeout ends a pull from a peer that keeps sending, but supplies no further valid record. A silent peer gets connection.CallTimeout.
 	pullStallTimeout = 2 * time.Minute
 	// extraPulls bounds the peers that are asked in addition while a pull takes long. Each one makes a slow link slower.
 	extraPulls = 2
