@@ -23,7 +23,6 @@ func treeOf(names string) fstest.MapFS {
 	return tree
 }
 
-
 func scriptsOf(code string) []Code {
 	if code == "" {
 		return nil
