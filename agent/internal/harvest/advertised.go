@@ -2,20 +2,20 @@ package harvest
 
 import "time"
 
-// OfferEvery is how often the cores that an office PC or a laptop offers change at most: more often, whoever listens to
-// gossip could tell when the owner came and went.
+// OfferEvery is the shortest time between two changes of the cores that an office PC or a laptop advertises. With more frequent
+// changes, the gossip would reveal when the owner came and went.
 const OfferEvery = 10 * time.Minute
 
-// AdvertisedCores is what others may know of decisions: so many cores, or none. In use, paused and switched off by the policy look
-// the same. The zero value is that of an agent that has just started.
+// AdvertisedCores is the only part of the harvest's decisions that peers see. A PC that is in use, paused or switched off by the
+// policy advertises no cores. The zero value is that of an agent that has just started.
 type AdvertisedCores struct {
 	Cores int
-	slot  time.Duration // the number of the period of the last look
+	slot  time.Duration // the number of the period in which Cores was set
 }
 
-// Next returns the advertised cores after a decision, some time after a moment that has nothing to do with the owner, by a clock that
-// nobody sets. From then on it changes only where a period begins: what happens within one shows at its end, if it still
-// holds. An agent without an owner has every 0 and changes at once.
+// Next returns the advertised cores after a decision. They change only at the first decision of each period of the length every.
+// passed is the monotonic time since a random moment, so that the periods do not depend on the owner. For an agent without an
+// owner, every is 0 and a change applies at once.
 func (a AdvertisedCores) Next(cores int, passed, every time.Duration) AdvertisedCores {
 	if every <= 0 {
 		return AdvertisedCores{Cores: cores}

@@ -85,7 +85,7 @@ func (l *fileSet) anySharedInput(matches func(data []byte) bool) bool {
 }
 
 // inputsMention searches the shared inputs and the WebAssembly program for a variable's name. A compiled program has no
-// separators between its strings, so only an underscore shows that a name goes on.
+// separators between its strings, so only an underscore shows that a name continues.
 func (l *fileSet) inputsMention(variable string) bool {
 	contains := func(data []byte) bool {
 		return bytes.Count(data, []byte(variable)) > bytes.Count(data, []byte(variable+"_"))

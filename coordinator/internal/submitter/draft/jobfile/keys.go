@@ -22,7 +22,7 @@ type keyReader struct {
 	table *manifest.Table // becomes spec.Table, unless it stays empty
 }
 
-// note tells the submitter of something that is allowed, but may not be intended.
+// note notifies the submitter of something that is allowed, but may not be intended.
 func (l *keyReader) note(format string, args ...any) {
 	l.spec.Notes = append(l.spec.Notes, fmt.Sprintf(format, args...))
 }
@@ -41,7 +41,7 @@ func (l *keyReader) optionalNumber(f yamlfile.Field, otherwise, lo, hi uint64) u
 	return l.Number(f, lo, hi)
 }
 
-// fault reports what the folder said about a field's path.
+// fault reports the folder's error about a field's path.
 func (l *keyReader) fault(f yamlfile.Field, path string, err error) {
 	l.Wrong(f, fmt.Sprintf("%q %v", yamlfile.Clip(path), err), jobs.HintOf(err))
 }

@@ -73,7 +73,7 @@ func hasEvidentHeader(head []byte, lineEnd byte) bool {
 // missingValue matches a field after the first that is empty or stands for no value.
 var missingValue = lazy.Regexp(`(?i)[,;\t|] *"?(|na|n/a|nan|null|-)"? *([,;\t|]|\r?$)`)
 
-// reportHeader says which header was chosen. That is a warning if the first lines also allow another choice.
+// reportHeader reports which header was chosen. That is a warning if the first lines also allow another choice.
 func (b *Blocks) reportHeader(name string, head []byte, s Splitter) {
 	const inspected = 6
 	lines := strings.SplitN(string(textfile.Decode(head))+strings.Repeat(string(s.lineEnd), inspected), string(s.lineEnd), inspected+1)

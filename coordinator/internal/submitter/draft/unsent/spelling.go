@@ -14,7 +14,7 @@ var (
 	appendedGlob = regexp.MustCompile(`^\*?\\[\w-]*\*[\w-]*\.\w+$`)
 	// repeatedClass matches the start of a regular expression such as \d*, which is also a valid glob.
 	repeatedClass = regexp.MustCompile(`^\\[dswDSW]\*`)
-	// folderOrExtension tells a path with slashes from most labels and regular expressions.
+	// folderOrExtension distinguishes a path with slashes from most labels and regular expressions.
 	folderOrExtension = regexp.MustCompile(`^(\./)?[\pL\pN_][^/*?]*/|^\./[\pL\pN_]|[^/]\.\w+$`)
 )
 

@@ -89,8 +89,8 @@ func (c *Conn) findPeers(ctx context.Context) error {
 	slices.SortStableFunc(found.members, func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })
 	c.pool.Store(&poolView{members: found.members, source: found.address, seen: time.Now(), dataOffline: found.dataOffline})
 	if m, err := c.CoordinatorMember(); err == nil && !slices.Contains(c.known.Coordinators, m.Address) {
-		c.known.Coordinators = append([]string{m.Address}, c.known.Coordinators...) // it has moved, and renews certificates
-		_ = node.SaveGrid(c.config, c.known)                                        // on a full disk the pool tells again
+		c.known.Coordinators = append([]string{m.Address}, c.known.Coordinators...) // The coordinator has moved, and it renews certificates.
+		_ = node.SaveGrid(c.config, c.known)                                        // If the disk is full, the next client gets the address from the pool again.
 	}
 	var seen []string
 	for _, m := range c.Members() {
@@ -98,8 +98,8 @@ func (c *Conn) findPeers(ctx context.Context) error {
 	}
 	// Those seen before stay behind the others: a peer that has just started sees nobody but itself.
 	seen = Unique(append(seen, kept...))
-	if !slices.Equal(seen[:min(len(seen), node.MaxPeers)], kept) { // else there is no need of waiting for the disk
-		_ = node.SavePeers(c.config, seen) // on a full disk the next verb looks a little longer
+	if !slices.Equal(seen[:min(len(seen), node.MaxPeers)], kept) { // An unchanged list needs no write.
+		_ = node.SavePeers(c.config, seen) // If the disk is full, the next command only takes longer to find a peer.
 	}
 	return nil
 }

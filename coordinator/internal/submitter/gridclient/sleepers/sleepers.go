@@ -39,7 +39,7 @@ func New(conn *connection.Conn, notify func(text string)) *Waker {
 	return &Waker{conn: conn, notify: notify}
 }
 
-// NoteOffline tells the user, only the first time, that data is on PCs which cannot be woken.
+// NoteOffline notifies the user, only the first time, that data is on PCs which cannot be woken.
 func (w *Waker) NoteOffline(text string) { w.note(&w.offline, text) }
 
 // Reached records that the data of a goal has arrived.
