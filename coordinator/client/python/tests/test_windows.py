@@ -60,7 +60,7 @@ class Calls(GridTest):
 
     def test_other_strings_and_windows_pcs_cause_none(self) -> None:
         self.grid.files_server = _judge()
-        self.call(r"def f(x): return r'data\d+', r'\d*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
+        self.call(r"def f(x): return r'data\d+', r'\w*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
         self.assertNotIn("warning", self.stderr.getvalue())
         for options in ({"platforms": "win-64"}, {"local": True}):
             self.call(r"def f(): return glob.glob(r'data\*.csv')", inputs="data", **options)

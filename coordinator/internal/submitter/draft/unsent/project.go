@@ -13,7 +13,6 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
-	"idlegrid/coordinator/internal/submitter/draft/winpath"
 )
 
 // maxListings bounds the folders that one search lists, because a job may lie in a very large tree.
@@ -180,8 +179,7 @@ func (f *finder) checkOutside(m mention) {
 		name = filepath.Join(f.job.Dir, name)
 	}
 	// On Windows, a look at \\server\share would log in to that server.
-	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" ||
-		repeatedClass.MatchString(m.text) && !winpath.HasExtension(m.text) {
+	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" {
 		return
 	}
 	if found, _ := filepath.Glob(name); len(found) > 0 { // An invalid pattern names no file.

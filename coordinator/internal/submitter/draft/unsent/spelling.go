@@ -35,8 +35,8 @@ func (f *finder) isWindowsPath(m mention) bool {
 		return hasFixedPart(m.text) || winpath.HasExtension(m.text) || m.use == useList
 	case winpath.New: // "results\nTotal" is a message, even if there is such a folder.
 		return winpath.HasExtension(m.text) || strings.HasSuffix(m.text, `\*`)
-	default:
-		return appendedGlob.MatchString(m.text) && (!f.job.GetsPaths || !repeatedClass.MatchString(m.text)) // See differsBelowArgument.
+	default: // With GetsPaths, differsBelowArgument decides about \d*.csv by comparing it with the sent files.
+		return appendedGlob.MatchString(m.text) && (!f.job.GetsPaths || !repeatedClass.MatchString(m.text))
 	}
 }
 

@@ -32,7 +32,7 @@ func TestNamesThatAScriptMayAppendToItsArguments(t *testing.T) {
 	for code, want := range map[string]string{
 		`x.glob('*.CSV')`:                       "*.CSV",
 		`findall('\\d*.csv', x)`:                "",
-		`sub('\\s*', '', x)`:                    "", // As a glob, it matches the folder sub.
+		`glob(x + '\\s*')`:                      `\s*`, // It matches the folder sub.
 		`x + '\\a*.csv'`:                        `\a*.csv`,
 		`x / 'A.csv'`:                           "A.csv",
 		`x / 'DATA/*'`:                          "DATA/*",
