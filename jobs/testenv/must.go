@@ -20,7 +20,9 @@ func Check(t testing.TB, err error) {
 
 // Cleanup is t.Cleanup for a function whose error fails the test.
 func Cleanup(t testing.TB, cleanup func() error) {
+	t.Helper()
 	t.Cleanup(func() {
+		t.Helper()
 		if err := cleanup(); err != nil {
 			t.Error(err)
 		}

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"idlegrid/jobs/testenv"
-
 	"golang.org/x/sys/unix"
+
+	"idlegrid/jobs/testenv"
 )
 
 // Open returns the two ends of a terminal: a person's and a program's.
