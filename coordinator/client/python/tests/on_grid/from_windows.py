@@ -100,9 +100,10 @@ class FromWindows(ProjectTest):
 
     def test_joblib_returns_files_and_trusted_paths(self) -> None:
         save, paths = self.function("x.write_text('€') and x"), [Path("data", f"{n}.txt") for n in range(3)]
-        with contextlib.chdir(Path.home()):  # The backend's gridctl outlasts the block, and Windows locks its working directory.
-            self.enterContext(idlegrid.Executor())
         with joblib.parallel_config(backend="idlegrid", trust_results=True):
+            # gridctl outlasts the block, and opens the returned files to flush them. Windows cannot remove their folder meanwhile.
+            backend = joblib.parallel.get_active_backend()[0]
+            self.addCleanup(lambda: backend._executor.shutdown())
             self.assertEqual(joblib.Parallel()(map(joblib.delayed(save), paths)), paths)
         self.assertEqual([path.read_text() for path in paths], ["€"] * 3)
 
