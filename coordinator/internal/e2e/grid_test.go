@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -55,6 +56,15 @@ type grid struct {
 	on func(*exec.Cmd) error
 	// dial makes the test's own connections to peers. It is optional.
 	dial func(ctx context.Context, address string) (net.Conn, error)
+	// failure is the message of fatalf, if that was called.
+	failure string
+}
+
+// fatalf ends the test. Its message is repeated after the daemons' logs, because CI shows only the end of a test's output.
+func (g *grid) fatalf(format string, args ...any) {
+	g.t.Helper()
+	g.failure = fmt.Sprintf(format, args...)
+	g.t.Fatal(g.failure)
 }
 
 // newGrid starts a grid with an agent of each class, and waits until all of them may keep records.
@@ -94,6 +104,11 @@ func emptyGridOf(t testing.TB, patience time.Duration, programs string) *grid {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	t.Cleanup(cancel)
 	g := &grid{t: t, ctx: ctx, dir: gridFolder(t), submitter: alice, programs: programs}
+	t.Cleanup(func() { // This runs after the cleanups that print the logs.
+		if g.failure != "" {
+			t.Logf("the test failed with: %s", g.failure)
+		}
+	})
 	if err := sharePackageCache(g.path("cache")); err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +215,7 @@ func (g *grid) runIn(dir, name string, args ...string) output {
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	if g.ctx.Err() != nil {
-		g.t.Fatalf("%s %v: the test's time is up\n%s", name, args, stderr.String())
+		g.fatalf("%s %v: the test's time is up\n%s", name, args, stderr.String())
 	}
 	if ended := (*exec.ExitError)(nil); err != nil && !errors.As(err, &ended) {
 		g.t.Fatal(err)
@@ -219,7 +234,7 @@ func (g *grid) exits(code int, name string, args ...string) output {
 	g.t.Helper()
 	out := g.run(name, args...)
 	if out.code != code {
-		g.t.Fatalf("%s %v: exit code %d, expected %d\nstdout: %s\nstderr: %s", name, args, out.code, code, out.stdout, out.stderr)
+		g.fatalf("%s %v: exit code %d, expected %d\nstdout: %s\nstderr: %s", name, args, out.code, code, out.stdout, out.stderr)
 	}
 	return out
 }
@@ -242,7 +257,7 @@ func (g *grid) until(what string, so func() bool) {
 		pause := min(max(look, 4*time.Since(began)), longestPause)
 		select {
 		case <-g.ctx.Done():
-			g.t.Fatalf("the test's time is up, waiting until %s", what)
+			g.fatalf("the test's time is up, waiting until %s", what)
 		case <-time.After(pause):
 		}
 	}
@@ -283,7 +298,7 @@ func (d *daemon) start() {
 	d.launch()
 	d.g.until(d.name+" listens", func() bool {
 		if d.hasEnded() {
-			d.g.t.Fatalf("%s does not start", d.name)
+			d.g.fatalf("%s does not start", d.name)
 		}
 		return d.listens()
 	})
@@ -381,7 +396,7 @@ func (d *daemon) stop() time.Duration {
 	select {
 	case <-d.ended:
 	case <-d.g.ctx.Done():
-		d.g.t.Fatalf("%s does not stop", d.name)
+		d.g.fatalf("%s does not stop", d.name)
 	}
 	if code := d.cmd.ProcessState.ExitCode(); code != 0 {
 		d.g.t.Errorf("%s: exit code %d after SIGTERM", d.name, code)

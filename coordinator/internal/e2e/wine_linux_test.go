@@ -87,7 +87,7 @@ func (w *winePC) expect(code int, cmd *exec.Cmd, texts ...string) {
 	w.t.Helper()
 	out := w.output(cmd)
 	if cmd.ProcessState.ExitCode() != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
-		w.t.Fatalf("%v: %v, want exit code %d and %q\n%s", cmd.Args, cmd.ProcessState, code, texts, out)
+		w.fatalf("%v: %v, want exit code %d and %q\n%s", cmd.Args, cmd.ProcessState, code, texts, out)
 	}
 }
 
