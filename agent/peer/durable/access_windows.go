@@ -26,7 +26,7 @@ func RetryWhileOpen(change func() error) error {
 // PrivateFolder creates a folder that only this user, the system and administrators can read. By default, every user can
 // read a folder in ProgramData. An existing folder stays as it is.
 func PrivateFolder(path string) error {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
+	if isFolder(path) {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(filepath.Clean(path)), 0o700); err != nil {
@@ -46,10 +46,15 @@ func PrivateFolder(path string) error {
 	}
 	attributes := windows.SecurityAttributes{SecurityDescriptor: access}
 	attributes.Length = uint32(unsafe.Sizeof(attributes))
-	if err := windows.CreateDirectory(name, &attributes); err != nil {
+	if err := windows.CreateDirectory(name, &attributes); err != nil && !isFolder(path) { // Another process may have just created it.
 		return &os.PathError{Op: "mkdir", Path: path, Err: err}
 	}
 	return nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // IsDiskFull reports whether an error means that the disk is full.

@@ -4,10 +4,35 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
+	"sync"
 	"testing"
 
 	"idlegrid/agent/peer/durable"
 )
+
+func TestConcurrentCallersSharePrivateFolders(t *testing.T) {
+	parent := t.TempDir()
+	var callers sync.WaitGroup
+	for range 4 {
+		callers.Go(func() {
+			for i := range 50 {
+				if err := durable.PrivateFolder(filepath.Join(parent, strconv.Itoa(i))); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	callers.Wait()
+
+	file := filepath.Join(parent, "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if durable.PrivateFolder(file) == nil {
+		t.Error("a file was accepted as a private folder")
+	}
+}
 
 func TestRenameWaitsForAReader(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
