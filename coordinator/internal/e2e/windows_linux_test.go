@@ -79,7 +79,8 @@ func (w *winePC) testPackages() {
 		"./agent/executor/internal/sandbox", "./agent/executor/internal/host")...)
 	if !testing.Short() {
 		w.goCommand("test", append(args, "-run=^Test(ServiceOfWindows|Execute|WatchByHand|Rename|.*Folders|.*Access)",
-			"./agent/service", "./agent/peer/durable", "./coordinator/internal/submitter/results")...)
+			"./agent/service", "./agent/peer/durable", "./coordinator/internal/submitter/results/...")...)
+		w.goCommand("test", append(args, "-run=^Test(PathsThatWork|NamesThatAScript|FileOutside)", "./coordinator/internal/submitter/draft/unsent")...)
 		w.goCommand("test", append(args, "./coordinator/internal/backup", "./coordinator/internal/submitter/flush", "./coordinator/internal/submitter/undo")...)
 	}
 }

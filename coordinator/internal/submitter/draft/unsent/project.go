@@ -179,7 +179,7 @@ func (f *finder) checkOutside(m mention) {
 		name = filepath.Join(f.job.Dir, name)
 	}
 	// On Windows, a look at \\server\share would log in to that server.
-	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" {
+	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, `*./\~`) == "" {
 		return
 	}
 	if found, _ := filepath.Glob(name); len(found) > 0 { // An invalid pattern names no file.
