@@ -96,7 +96,8 @@ func (w *winePC) windowsJob(name, command, packages string) string {
 
 func (w *winePC) runPythonFeatures() {
 	w.put(w.path("features.py"), pythonFeatures)
-	w.must("gridctl", "submit", "--wait", w.windowsJob("features", "python3 features.py", windowsPackages))
+	// The script expects the SSL_CERT_FILE that OpenSSL's activation sets, whether or not this machine has one too.
+	w.must("gridctl", "submit", "--wait", "--accept-risk", "unset:SSL_CERT_FILE", w.windowsJob("features", "python3 features.py", windowsPackages))
 	if got := w.read("features-results", "units", "000000", "out", "result.txt"); got != "ü [1, 2] 8" {
 		w.t.Errorf("the result is %q", got)
 	}

@@ -99,8 +99,9 @@ func (w wineLaptop) submitFromWindowsVenv() {
 	w.inCmd(`attrib +h T:\source\draft\hidden.csv`)
 	w.put(w.path("project", "mean.py"), "import sys, draft, pandas, rates\nprint(pandas.read_csv(sys.argv[1]).delay.mean().round(rates.DIGITS))\n")
 	w.copyFolder(filepath.Join(examples, "delays", "data"), w.path("project", "data"))
+	// The line also sends the folder. The count excludes the hidden files, both there and in the package draft.
 	w.inCmd("call .venv\\Scripts\\activate.bat\n"+w.findInManual("deploy/docs/guide/first-job.md", "```powershell\n(gridctl parallel .*)"),
-		`software from T:\project\.venv`, ", pandas ", "your copy of office-rates", "sending 15 files")
+		`software from T:\project\.venv`, ", pandas ", "your copy of office-rates", "sending 29 files")
 	if table := w.takeTable(); !strings.Contains(table, "0,data/ATL.csv,accepted,,7.8") {
 		w.t.Errorf("the table from a Windows venv:\n%s", table)
 	}

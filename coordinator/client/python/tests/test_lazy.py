@@ -46,9 +46,10 @@ class LazyImports(GridTest):
         self.assertIs(type(self.call("import rates\nfrom helper import new as f")), sys.modules["rates"].Rate)
 
     def test_a_changed_value_is_sent_or_reported(self) -> None:
-        self.assertEqual(self.call("import rates\nfrom helper import rate as f\nrates.RATE = 3"), 3)
-        self.call("import helper\nhelper.RATE = 3\nf = helper.rate")
-        self.assertIn("other values of helper.RATE", self.stderr.getvalue())
+        # helper comes first, because a lazy import from a module that is already loaded binds its name at once.
+        self.assertEqual(self.call("from helper import rate as f\nimport rates\nrates.RATE = 3"), 3)
+        with self.assert_risks("value:helper.RATE"):
+            self.call("import helper\nhelper.RATE = 3\nf = helper.rate")
 
     def test_a_failed_import_is_named(self) -> None:
         with self.assertRaisesRegex(idlegrid.GridError, "f uses absent, whose lazy import fails"):
