@@ -80,7 +80,7 @@ func (w *winePC) testPackages() {
 	if !testing.Short() {
 		w.goCommand("test", append(args, "-run=^Test(ServiceOfWindows|Execute|WatchByHand|Rename|.*Folders|.*Access)",
 			"./agent/service", "./agent/peer/durable", "./coordinator/internal/submitter/results/...")...)
-		w.goCommand("test", append(args, "-run=^Test(PathsThatWork|NamesThatAScript|FileOutside)", "./coordinator/internal/submitter/draft/unsent")...)
+		w.goCommand("test", append(args, "-run=^Test(Backslashes|FileOutside)", "./coordinator/internal/submitter/draft/unsent")...)
 		w.goCommand("test", append(args, "./coordinator/internal/backup", "./coordinator/internal/submitter/flush", "./coordinator/internal/submitter/undo")...)
 	}
 }

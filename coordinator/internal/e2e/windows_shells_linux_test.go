@@ -99,7 +99,7 @@ func (w wineLaptop) submitFromWindowsVenv() {
 	w.inCmd(`attrib +h T:\source\draft\hidden.csv`)
 	w.put(w.path("project", "mean.py"), "import sys, draft, pandas, rates\nprint(pandas.read_csv(sys.argv[1]).delay.mean().round(rates.DIGITS))\n")
 	w.copyFolder(filepath.Join(examples, "delays", "data"), w.path("project", "data"))
-	// The line also sends the folder. The count excludes the hidden files, both there and in the package draft.
+	// The line sends the folder too: 25 tables, 2 scripts and 2 modules of packages. A hidden file would raise the count.
 	w.inCmd("call .venv\\Scripts\\activate.bat\n"+w.findInManual("deploy/docs/guide/first-job.md", "```powershell\n(gridctl parallel .*)"),
 		`software from T:\project\.venv`, ", pandas ", "your copy of office-rates", "sending 29 files")
 	if table := w.takeTable(); !strings.Contains(table, "0,data/ATL.csv,accepted,,7.8") {

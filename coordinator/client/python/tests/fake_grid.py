@@ -34,7 +34,7 @@ needs_links = unittest.skipIf(os.name == "nt", "Windows allows symbolic links on
 @functools.cache
 def _judge():
     """Return a real gridctl, because only that knows the names of secrets, and sorts evidence into risks and notes."""
-    with contextlib.chdir(tempfile.gettempdir()):  # It outlasts the test, and Windows locks its working directory.
+    with contextlib.chdir(tempfile.gettempdir()):  # gridctl outlasts the test, and Windows locks its working directory.
         server = _server.Server(local=True, context=None)
     atexit.register(server.close)
     return server

@@ -25,6 +25,8 @@ from idlegrid._notice import Notice
 from idlegrid._progress import Progress
 
 IMPORTS = "import glob, gzip, io, os, re\nfrom pathlib import Path\n"
+# A gridctl on Windows stops at any lone backslash, because there that names a folder.
+LONE_BACKSLASH = ["missing:\\"] if os.name == "nt" else []
 
 
 class Calls(GridTest):
@@ -55,12 +57,13 @@ class Calls(GridTest):
                 self.call(f"def f(x): return {expression}", Path("data"))
         with self.assert_risks("missing:data/*.csv", r"data\*.csv (mentioned in an argument, with a backslash)"):
             self.call("def f(x): return glob.glob(x)", r"data\*.csv")
-        self.call(r"def f(x): return str(x).split('\\')", Path("data"))
+        self.call(r"def f(x): return str(x).split('\\')", Path("data"), accept_risks=LONE_BACKSLASH)
         self.assertIn("note: calls lack the backslash as a separator", self.stderr.getvalue())
 
     def test_other_strings_and_windows_pcs_cause_none(self) -> None:
         self.grid.files_server = _judge()
-        self.call(r"def f(x): return r'data\d+', r'\w*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"))
+        self.call(r"def f(x): return r'data\d+', r'\w*', r'.*\.csv', r'\alpha', 'Data', 'data/*.csv', x.name.replace('\\', '/')", Path("data"),
+                  accept_risks=LONE_BACKSLASH)
         self.assertNotIn("warning", self.stderr.getvalue())
         for options in ({"platforms": "win-64"}, {"local": True}):
             self.call(r"def f(): return glob.glob(r'data\*.csv')", inputs="data", **options)

@@ -27,6 +27,16 @@ func TestPathsThatWorkOnlyOnWindows(t *testing.T) {
 	}
 }
 
+func TestBackslashesThatAreNotPaths(t *testing.T) {
+	j := Job{Dir: newFolder(t, "notes.txt train.csv"), Shared: []string{"notes.txt", "train.csv"}, RunsOnLinux: true}
+	for _, code := range []string{`print(f"\n{x}")`, `print("\n%s" % x)`, `print("\n{}\t{}".format(x, y))`, `print(f"\t{x}")`} {
+		j.Scripts = []Script{{"a.py", code}}
+		if got := find(j, nil); got != "" {
+			t.Errorf("%s: found %q", code, got)
+		}
+	}
+}
+
 func TestNamesThatAScriptMayAppendToItsArguments(t *testing.T) {
 	j := Job{Dir: newFolder(t, "sub/data/a.csv unsent/b.txt"), Shared: []string{"sub/data/a.csv"}, IgnoresCase: true, RunsOnLinux: true, GetsPaths: true}
 	for code, want := range map[string]string{
