@@ -25,7 +25,7 @@ from idlegrid._notice import Notice
 from idlegrid._progress import Progress
 
 IMPORTS = "import glob, gzip, io, os, re\nfrom pathlib import Path\n"
-# A gridctl on Windows stops at any lone backslash, because there that names a folder.
+# On Windows, a lone backslash names an existing folder, so gridctl stops at it.
 LONE_BACKSLASH = ["missing:\\"] if os.name == "nt" else []
 
 

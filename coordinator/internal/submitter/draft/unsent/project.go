@@ -169,14 +169,8 @@ func (p *project) coversPassword(name string) (found bool) {
 // providedPath matches the places that a unit has itself, and computed paths that may be anywhere.
 var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|out|work|checkpoint)(/|$)|^/dev/(fd/)?[^/]*$|^(/(tmp|var|var/tmp|dev/shm|home|mnt|opt|run)|~/\.cache)/?$|^[./]*$|^/(tmp/)?\*`)
 
-// spacedValues matches a format string with only line breaks, tabs and values, such as the \n* that stands for f"\n{x}".
-var spacedValues = regexp.MustCompile(`^(\\[nrt]\**)+$`)
-
 // checkOutside adds a mentioned path that exists outside the job's folder.
 func (f *finder) checkOutside(m mention) {
-	if m.computed && spacedValues.MatchString(m.text) { // As a glob, it would match the job's own files by chance.
-		return
-	}
 	name := m.text
 	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
 		home, _ := f.env.lookup("HOME")

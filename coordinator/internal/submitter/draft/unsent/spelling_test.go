@@ -27,12 +27,21 @@ func TestPathsThatWorkOnlyOnWindows(t *testing.T) {
 	}
 }
 
-func TestBackslashesThatAreNotPaths(t *testing.T) {
-	j := Job{Dir: newFolder(t, "notes.txt train.csv"), Shared: []string{"notes.txt", "train.csv"}, RunsOnLinux: true}
-	for _, code := range []string{`print(f"\n{x}")`, `print("\n%s" % x)`, `print("\n{}\t{}".format(x, y))`, `print(f"\t{x}")`} {
+func TestBackslashesInFormatStrings(t *testing.T) {
+	sent := []string{"notes.txt", "t1/a.csv", "results/b.csv"}
+	j := Job{Dir: newFolder(t, "notes.txt t1/a.csv results/b.csv"), Shared: sent, RunsOnLinux: true}
+	for code, want := range map[string]string{
+		`print(f"\n{x}", f"\t{x}", f"\n{a}.{b}")`:    "",
+		`print("\n%s" % x, "\n{}\t{}".format(a, b))`: "",
+		`print(f"\r{i}/{n}")`:                        "",
+		`os.walk(x + f"\\t{i}")`:                     `\t*`,
+		`os.walk(x + rf"\t{i}")`:                     `\t*`,
+		`os.listdir(x + "\\t%d" % i)`:                `\t*`,
+		`glob($x . '\t*')`:                           `\t*`, // Perl has no escapes in single quotes.
+	} {
 		j.Scripts = []Script{{"a.py", code}}
-		if got := find(j, nil); got != "" {
-			t.Errorf("%s: found %q", code, got)
+		if got := find(j, nil); got != want {
+			t.Errorf("%s: found %q, want %q", code, got, want)
 		}
 	}
 }
