@@ -87,7 +87,7 @@ func literalsIn(code string) (literals []literal) {
 		after, _, _ = strings.Cut(after, "\n")
 		text := code[start:end]
 		if leadingEscape.MatchString(text) && computedPart.MatchString(text) && !rawPrefix.MatchString(before) {
-			text = leadingEscape.ReplaceAllString(text, "\n") // Otherwise f"\n{x}" would be a glob for the files that start with n.
+			text = "\n" + text[2:] // checkPath skips a text with a line break, but would take f"\n{x}" for the glob \n*.
 		}
 		literals = append(literals, literal{
 			text: strings.ReplaceAll(text, `\\`, `\`), before: before[strings.LastIndex(before, "\n")+1:], after: after,
