@@ -19,9 +19,6 @@ var (
 	possibleVariable = regexp.MustCompile(`^[A-Z][A-Z\d_]+$|\$\{?\w+`)
 	// computedPart matches the fields of format strings.
 	computedPart = regexp.MustCompile(`[$#]?\{[^{}]*\}|%[-0-9.]*[sdif]|\$\w+`)
-	// leadingEscape matches the source of a string that starts with a line break or tab, unless rawPrefix matches the code before it.
-	leadingEscape = regexp.MustCompile(`^\\[nrt]`)
-	rawPrefix     = regexp.MustCompile(`(?i)\b(r|rf|fr)$`)
 	// joiner matches the code between two strings that are parts of one path.
 	joiner              = regexp.MustCompile(`^\)? */ *[fr]?$|^\)\.(r?glob|joinpath)\([fr]?$`)
 	listJoiner          = regexp.MustCompile(`^, *[fr]?$`)
@@ -85,12 +82,8 @@ func literalsIn(code string) (literals []literal) {
 		}
 		before, after := code[max(0, match[0]-maxContext):match[0]], code[match[1]:min(len(code), match[1]+maxContext)]
 		after, _, _ = strings.Cut(after, "\n")
-		text := code[start:end]
-		if leadingEscape.MatchString(text) && computedPart.MatchString(text) && !rawPrefix.MatchString(before) {
-			text = "\n" + text[2:] // checkPath skips a text with a line break, but would take f"\n{x}" for the glob \n*.
-		}
 		literals = append(literals, literal{
-			text: strings.ReplaceAll(text, `\\`, `\`), before: before[strings.LastIndex(before, "\n")+1:], after: after,
+			text: strings.ReplaceAll(code[start:end], `\\`, `\`), before: before[strings.LastIndex(before, "\n")+1:], after: after,
 			start: match[0], end: match[1],
 		})
 	}

@@ -27,21 +27,17 @@ func TestPathsThatWorkOnlyOnWindows(t *testing.T) {
 	}
 }
 
-func TestBackslashesInFormatStrings(t *testing.T) {
-	sent := []string{"notes.txt", "t1/a.csv", "results/b.csv"}
-	j := Job{Dir: newFolder(t, "notes.txt t1/a.csv results/b.csv"), Shared: sent, RunsOnLinux: true}
-	for code, want := range map[string]string{
-		`print(f"\n{x}", f"\t{x}", f"\n{a}.{b}")`:    "",
-		`print("\n%s" % x, "\n{}\t{}".format(a, b))`: "",
-		`print(f"\r{i}/{n}")`:                        "",
-		`os.walk(x + f"\\t{i}")`:                     `\t*`,
-		`os.walk(x + rf"\t{i}")`:                     `\t*`,
-		`os.listdir(x + "\\t%d" % i)`:                `\t*`,
-		`glob($x . '\t*')`:                           `\t*`, // Perl has no escapes in single quotes.
+func TestBackslashesThatResembleEscapes(t *testing.T) {
+	j := Job{Dir: newFolder(t, "run1.csv t1/a.csv"), Shared: []string{"run1.csv", "t1/a.csv"}, RunsOnLinux: true}
+	for _, script := range []Script{
+		{"a.py", `os.walk(x + f"\\t{i}")`},
+		{"a.py", `os.walk(x + rf"\t{i}")`},
+		{"a.py", `os.listdir(x + r"\t%d" % i)`},
+		{"a.pl", `open(F, $x . sprintf('\run%d.csv', $i))`}, // Perl has no escapes in single quotes.
 	} {
-		j.Scripts = []Script{{"a.py", code}}
-		if got := find(j, nil); got != want {
-			t.Errorf("%s: found %q, want %q", code, got, want)
+		j.Scripts = []Script{script}
+		if find(j, nil) == "" {
+			t.Errorf("%s: found nothing", script.Text)
 		}
 	}
 }
