@@ -110,7 +110,7 @@ func TestEncryptedJobRevealsNothingAndOpensToTheSameUnits(t *testing.T) {
 
 // A new field of the manifest must be listed here or in copyPublicFields.
 func TestEveryManifestFieldIsPublicOrSecret(t *testing.T) {
-	secret := []string{"Program", "Args", "Env", "Region", "Stdin", "Inputs", "Combine", "First", "Seed", "Outputs", "RequiredOutputs", "RestartFiles", "Folders", "PrivatePackages", "Group"}
+	secret := []string{"Program", "Args", "Env", "Region", "StartFolder", "AbsolutePath", "Stdin", "Inputs", "Combine", "First", "Seed", "Outputs", "RequiredOutputs", "RestartFiles", "Folders", "PrivatePackages", "Group"}
 	for field := range reflect.TypeFor[manifest.Manifest]().Fields() {
 		var from, to manifest.Manifest
 		setNonZero(reflect.ValueOf(&from).Elem().FieldByIndex(field.Index))

@@ -81,7 +81,7 @@ const (
 func (m *Manifest) check() error {
 	for _, c := range [...]func() string{
 		m.checkWhat, m.checkEnv, m.checkBlobs, m.checkSize, m.checkLimits, m.checkCodes, m.checkTimes, m.checkOptions, m.checkRerun,
-		m.checkVerify, m.checkGroup,
+		m.checkVerify, m.checkGroup, m.checkFolder,
 	} {
 		if wrong := c(); wrong != "" {
 			return jobs.Errorf(jobs.Invalid, "manifest: %s", wrong)

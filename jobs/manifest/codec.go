@@ -114,6 +114,8 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Folders:      m.Folders,
 		Nonce:        m.Nonce,
 		NoMail:       m.NoMail,
+		StartFolder:  m.StartFolder,
+		AbsolutePath: m.AbsolutePath,
 
 		PrivatePackages: m.PrivatePackages,
 		Unobserved:      m.Unobserved,
@@ -165,6 +167,8 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Folders:      p.GetFolders(),
 		Nonce:        p.GetNonce(),
 		NoMail:       p.GetNoMail(),
+		StartFolder:  p.GetStartFolder(),
+		AbsolutePath: p.GetAbsolutePath(),
 
 		PrivatePackages: p.GetPrivatePackages(),
 		Unobserved:      p.GetUnobserved(),

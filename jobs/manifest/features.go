@@ -22,6 +22,8 @@ const (
 	featureRestartFiles    = "restart-files"
 	featureRegion          = "region" // see Manifest.Region and Manifest.Needs
 	FeatureSharedUnitFiles = "shared-unit-files"
+	featureStartFolder     = "start-folder"
+	featureAbsolutePath    = "absolute-path"
 
 	// Only stored jobs name these. An unknown name would make such a job unsupported, and change its seeds.
 	featureRedirect      = "redirect"
@@ -66,6 +68,8 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureRestartFiles:    len(m.RestartFiles) > 0,
 		featureRegion:          m.dependsOnRegion(),
 		FeatureSharedUnitFiles: m.SharesUnitFiles(),
+		featureStartFolder:     m.StartFolder != "",
+		featureAbsolutePath:    m.AbsolutePath != "",
 	}
 }
 

@@ -88,6 +88,10 @@ type Manifest struct {
 	NoMail bool
 	// Region has the submitter's time zone and locale, as variables that Env overrides. It is not part of Identity.
 	Region []EnvVar
+	// StartFolder is the subfolder of the job's folder in which native units start, or "". Other paths are relative to the job's folder.
+	StartFolder string
+	// AbsolutePath is the submitter's path of the job's folder, if the units need it; see CanMountAt. It is not part of Identity.
+	AbsolutePath string
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

@@ -15,7 +15,7 @@ func (m *Manifest) Identity() (jobs.Digest, error) {
 	same := Manifest{
 		Name: "identity", Submitter: jobs.KeyID{1}, Runtime: m.Runtime, Program: m.Program, Args: m.Args, Env: m.Env, Stdin: m.Stdin,
 		Inputs: m.Inputs, SuccessCodes: m.SuccessCodes, MinVersion: m.MinVersion, Features: m.unknownFeatures(),
-		Seed: m.Seed, Outputs: m.Outputs, RequiredOutputs: m.RequiredOutputs,
+		Seed: m.Seed, Outputs: m.Outputs, RequiredOutputs: m.RequiredOutputs, StartFolder: m.StartFolder,
 		Units: 1, Bundle: 1, Quorum: 1, Memory: MaxMemory, Timeout: time.Second,
 		Created: time.Unix(0, 0), Expires: time.Unix(1, 0),
 	}

@@ -89,6 +89,9 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	}
 	p.seed(u, m.First+n)
 	p.addCompanions(u, own)
+	if m.AbsolutePath != "" && m.Reuses() { // A result that was computed without that path may be wrong.
+		u.Key = jobs.DigestOf(append(u.Key[:], m.AbsolutePath...))
+	}
 	for _, v := range m.Region {
 		u.setDefault(v.Name, v.Value)
 	}

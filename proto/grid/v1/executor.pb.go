@@ -281,7 +281,11 @@ type ExecutorSandbox struct {
 	// Limit for all files that one unit writes.
 	DiskBytes int64 `protobuf:"varint,6,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	// Files, folders and globs from which the command resumes by itself.
-	RestartFiles  []string `protobuf:"bytes,7,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
+	RestartFiles []string `protobuf:"bytes,7,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
+	// The subfolder of the working directory in which commands start; empty: that directory itself.
+	StartFolder string `protobuf:"bytes,8,opt,name=start_folder,json=startFolder,proto3" json:"start_folder,omitempty"`
+	// The path of the working directory on Linux; empty: the default.
+	AbsolutePath  string `protobuf:"bytes,9,opt,name=absolute_path,json=absolutePath,proto3" json:"absolute_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -363,6 +367,20 @@ func (x *ExecutorSandbox) GetRestartFiles() []string {
 		return x.RestartFiles
 	}
 	return nil
+}
+
+func (x *ExecutorSandbox) GetStartFolder() string {
+	if x != nil {
+		return x.StartFolder
+	}
+	return ""
+}
+
+func (x *ExecutorSandbox) GetAbsolutePath() string {
+	if x != nil {
+		return x.AbsolutePath
+	}
+	return ""
 }
 
 type ExecutorFile struct {
@@ -1562,7 +1580,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\asandbox\x18\n" +
 	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\x12'\n" +
 	"\x0fstdin_checksums\x18\v \x01(\fR\x0estdinChecksums\x12)\n" +
-	"\x10required_outputs\x18\f \x03(\tR\x0frequiredOutputs\"\xe1\x01\n" +
+	"\x10required_outputs\x18\f \x03(\tR\x0frequiredOutputs\"\xa9\x02\n" +
 	"\x0fExecutorSandbox\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12\x18\n" +
@@ -1571,7 +1589,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\acommand\x18\x05 \x01(\tR\acommand\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\x12#\n" +
-	"\rrestart_files\x18\a \x03(\tR\frestartFiles\"\x8c\x01\n" +
+	"\rrestart_files\x18\a \x03(\tR\frestartFiles\x12!\n" +
+	"\fstart_folder\x18\b \x01(\tR\vstartFolder\x12#\n" +
+	"\rabsolute_path\x18\t \x01(\tR\fabsolutePath\"\x8c\x01\n" +
 	"\fExecutorFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +

@@ -453,7 +453,11 @@ type Manifest struct {
 	// A program reads the results through gridctl serve, so the coordinator sends no mail about the job. Other peers ignore it.
 	NoMail bool `protobuf:"varint,44,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
 	// The submitter's time zone and locale, as variables that env overrides. Without reuse they change no seed. Feature "region".
-	Region        []*EnvVar `protobuf:"bytes,45,rep,name=region,proto3" json:"region,omitempty"`
+	Region []*EnvVar `protobuf:"bytes,45,rep,name=region,proto3" json:"region,omitempty"`
+	// The subfolder of the job's folder in which native units start. Feature "start-folder".
+	StartFolder string `protobuf:"bytes,46,opt,name=start_folder,json=startFolder,proto3" json:"start_folder,omitempty"`
+	// The submitter's absolute path of the job's folder, at which units on Linux see that folder. Feature "absolute-path".
+	AbsolutePath  string `protobuf:"bytes,47,opt,name=absolute_path,json=absolutePath,proto3" json:"absolute_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +805,20 @@ func (x *Manifest) GetRegion() []*EnvVar {
 		return x.Region
 	}
 	return nil
+}
+
+func (x *Manifest) GetStartFolder() string {
+	if x != nil {
+		return x.StartFolder
+	}
+	return ""
+}
+
+func (x *Manifest) GetAbsolutePath() string {
+	if x != nil {
+		return x.AbsolutePath
+	}
+	return ""
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2509,7 +2527,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\x9f\v\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xe7\v\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2560,7 +2578,9 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x12timeout_is_default\x18* \x01(\bR\x10timeoutIsDefault\x12\x14\n" +
 	"\x05nonce\x18+ \x01(\x06R\x05nonce\x12\x17\n" +
 	"\ano_mail\x18, \x01(\bR\x06noMail\x12'\n" +
-	"\x06region\x18- \x03(\v2\x0f.grid.v1.EnvVarR\x06region\"]\n" +
+	"\x06region\x18- \x03(\v2\x0f.grid.v1.EnvVarR\x06region\x12!\n" +
+	"\fstart_folder\x18. \x01(\tR\vstartFolder\x12#\n" +
+	"\rabsolute_path\x18/ \x01(\tR\fabsolutePath\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +
