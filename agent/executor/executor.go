@@ -87,6 +87,8 @@ type Program struct {
 	RestartFiles []string
 	// Folders exist in the working directory of a native unit, even if no input is in them.
 	Folders []string
+	// StartFolder and AbsolutePath are those of manifest.Manifest.
+	StartFolder, AbsolutePath string
 	// Packages are the environment of a native program, in link order, with wheels last.
 	Packages []Package
 	// FetchPackages, if set, returns Packages with their sources. It is called only if they have to be installed, so Packages
@@ -189,6 +191,7 @@ func (p *Program) same(q *Program) bool {
 	}
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
 		p.MemoryCeiling == q.MemoryCeiling && p.Limits == q.Limits && sameFiles(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
+		p.StartFolder == q.StartFolder && p.AbsolutePath == q.AbsolutePath &&
 		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages) &&
 		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders) && slices.Equal(p.RestartFiles, q.RestartFiles)
 }

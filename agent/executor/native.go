@@ -79,7 +79,7 @@ func newNativeDriver(p *Pool) *nativeDriver {
 func (d *nativeDriver) prepare(ctx context.Context, prog *Program) error {
 	trial := *prog
 	trial.Stdin, trial.StdinDigest = "", jobs.Digest{}
-	trial.Inputs = slices.DeleteFunc(slices.Clone(prog.Inputs), func(f File) bool { return !f.Executable && !isCommand(f.Path, prog.Command) })
+	trial.Inputs = slices.DeleteFunc(slices.Clone(prog.Inputs), func(f File) bool { return !f.Executable && !prog.isCommand(f.Path, prog.Command) })
 	trial.Cores = 1
 	wasInstalled := d.pool.IsInstalled(prog.Packages)
 	c, err := d.startWith(ctx, &trial, nil, (*envcache.Cache).AcquireForTrial)
@@ -106,7 +106,9 @@ func (d *nativeDriver) startWith(ctx context.Context, prog *Program, frozen func
 	if prog.MemoryCeiling > prog.Memory {
 		variables = host.SetVariable(variables, sandbox.GrowingJavaVariable(cores, prog.MemoryCeiling))
 	}
-	setup := &gridv1.ExecutorSandbox{Variables: variables, Command: prog.Command, RestartFiles: prog.RestartFiles}
+	setup := &gridv1.ExecutorSandbox{
+		Variables: variables, Command: prog.Command, RestartFiles: prog.RestartFiles, StartFolder: prog.StartFolder, AbsolutePath: prog.AbsolutePath,
+	}
 	environment, err := d.addEnvironment(ctx, prog, setup, acquire)
 	if err != nil {
 		return nil, err
@@ -142,10 +144,10 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 	request := loadRequest(prog)
 	request.Sandbox, setup.Folder, setup.DiskBytes = setup, c.stage.Dir(), prog.limits().Disk
 	stdin := sandbox.Source{Path: prog.Stdin, Digest: prog.StdinDigest}
-	if request.Stdin, err = stageFiles(c.stage, prog.Inputs, stdin, nil, prog.Command); err != nil {
+	if request.Stdin, err = prog.stageFiles(c.stage, prog.Inputs, stdin, nil, prog.Command); err != nil {
 		return err
 	}
-	for _, folder := range prog.Folders {
+	for _, folder := range append([]string{path.Clean(prog.StartFolder)}, prog.Folders...) {
 		if err := c.stage.AddFolder(folder); err != nil {
 			return stagingError(err)
 		}
@@ -171,7 +173,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
 	request.Inputs = filesToProto(u.Inputs)
 	stdin := sandbox.Source{Path: u.Stdin, Digest: u.StdinDigest}
-	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Extents, u.Args[0]); err != nil {
+	if request.Stdin, err = c.program.stageFiles(c.stage, u.Inputs, stdin, u.Extents, u.Args[0]); err != nil {
 		return Result{}, err
 	}
 	for _, f := range request.GetResume() {
@@ -201,7 +203,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 
 // stageFiles stages inputs and standard input, and returns the staged name of the latter. The input that is the command
 // becomes executable, because files from Windows have no such permission.
-func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, extents map[jobs.Digest]Extent, command string) (stagedStdin string, err error) {
+func (p *Program) stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, extents map[jobs.Digest]Extent, command string) (stagedStdin string, err error) {
 	locate := func(s sandbox.Source) sandbox.Source {
 		if e, ok := extents[s.Digest]; ok {
 			s.Extent = (*sandbox.Extent)(&e)
@@ -211,7 +213,7 @@ func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, exten
 	for _, f := range inputs {
 		err := stage.AddInput(sandbox.Input{
 			Source: locate(sandbox.Source{Path: f.Source, Digest: f.Digest}), Name: f.Path, Size: f.Size,
-			Executable: f.Executable || isCommand(f.Path, command), PrefersCopy: f.PrefersCopy,
+			Executable: f.Executable || p.isCommand(f.Path, command), PrefersCopy: f.PrefersCopy,
 		})
 		if err != nil {
 			return "", stagingError(err)
@@ -234,9 +236,11 @@ func stagingError(err error) error {
 	return fmt.Errorf("%w: %w", ErrSource, err)
 }
 
-func isCommand(input, command string) bool {
-	command = path.Clean(command)
-	return command == input || command == path.Join(sandbox.InputDir, input)
+func (p *Program) isCommand(input, command string) bool {
+	if path.IsAbs(command) {
+		return path.Clean(command) == path.Join(sandbox.InputDir, input)
+	}
+	return path.Join(p.StartFolder, command) == input
 }
 
 func inputError(text string) error {

@@ -70,7 +70,7 @@ func Load(ctx context.Context, environments Environments, p *plan.Plan, fetch Fe
 	m := p.Manifest
 	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{
 		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
-		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders, RestartFiles: m.RestartFiles,
+		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders, RestartFiles: m.RestartFiles, StartFolder: m.StartFolder,
 	}}
 	var err error
 	if m.IsNative() {
@@ -143,6 +143,7 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 		return err
 	}
 	j.Program.Runtime, j.Program.Digest = executor.RuntimeNative, digest // Jobs never share a sandbox.
+	j.Program.AbsolutePath = m.AbsolutePath
 	if !strings.Contains(command, "${") {
 		j.Program.Command = command
 	}

@@ -41,8 +41,8 @@ func (s *server) findFile(name, suffix string, env []string) string {
 	if !strings.HasSuffix(strings.ToLower(name), suffix) {
 		name += suffix
 	}
-	if filepath.IsLocal(name) && isLocalFile(filepath.Join(s.workspace.inputs, name)) {
-		return filepath.Join(string(s.workspace.work), name)
+	if input := filepath.Join(s.load.GetSandbox().GetStartFolder(), name); filepath.IsLocal(input) && isLocalFile(filepath.Join(s.workspace.inputs, input)) {
+		return filepath.Join(string(s.workspace.work), input)
 	}
 	dirs := []string{""}
 	if i := host.IndexVariable(env, "PATH="); i >= 0 && name == filepath.Base(name) {
@@ -104,7 +104,7 @@ func (s *server) startCommand(args, env []string, streams [3]*os.File) (*os.Proc
 	const flags = windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW | windows.CREATE_UNICODE_ENVIRONMENT | windows.EXTENDED_STARTUPINFO_PRESENT
 	var started windows.ProcessInformation
 	if err := windows.CreateProcess(windows.StringToUTF16Ptr(command[0]), line, nil, nil, true, flags, environmentBlock(env),
-		windows.StringToUTF16Ptr(string(s.workspace.work)), &startup.StartupInfo, &started); err != nil {
+		windows.StringToUTF16Ptr(filepath.Join(string(s.workspace.work), s.load.GetSandbox().GetStartFolder())), &startup.StartupInfo, &started); err != nil {
 		return nil, err
 	}
 	defer windows.CloseHandle(started.Thread)

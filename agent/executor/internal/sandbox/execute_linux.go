@@ -93,7 +93,7 @@ func (e *execution) start() error {
 		}
 	}
 	args, streams := e.request.GetArgs(), []uintptr{uintptr(stdin), uintptr(e.writers[0]), uintptr(e.writers[1])}
-	pid, pidfd, err := startCommand(args, e.environment(e.request.GetEnv()), streams)
+	pid, pidfd, err := e.workspace.startCommand(args, e.environment(e.request.GetEnv()), streams)
 	if err != nil {
 		kind := gridv1.FailureKind_FAILURE_KIND_INPUT
 		if errors.Is(err, unix.ENOMEM) || errors.Is(err, unix.EAGAIN) {

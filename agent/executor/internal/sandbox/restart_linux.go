@@ -23,7 +23,7 @@ var errNotPaused = errors.New("the program could not be paused for a copy of its
 
 func (w *workspace) areas() []area {
 	return []area{
-		{name: workArea, written: filepath.Base(changesDir), visible: WorkDir, inputs: InputDir, isLayer: !w.copies},
+		{name: workArea, written: filepath.Base(changesDir), visible: w.dir, inputs: InputDir, isLayer: !w.copies},
 		{name: "out", written: OutputDir[1:], visible: OutputDir},
 		{name: homeArea, written: HomeDir[1:], visible: HomeDir},
 	}

@@ -28,14 +28,14 @@ type results struct {
 	effects   jobs.Effects
 }
 
-// collect adds the selected regular files below dir. If inputs names a folder, its files are left out
-// unless the unit has written them.
-func (r *results) collect(dir, inputs string) error {
+// collect adds the selected regular files below dir to the result's folder into, which may be "". If inputs names a folder, its
+// files are left out unless the unit has written them.
+func (r *results) collect(dir, inputs, into string) error {
 	return filepath.WalkDir(dir, func(source string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
-		name := filepath.ToSlash(source[len(dir)+1:])
+		name := filepath.ToSlash(filepath.Join(into, source[len(dir)+1:]))
 		switch {
 		case strings.Contains("/"+name, "/__pycache__/"):
 		case e.Type() == fs.ModeSymlink:

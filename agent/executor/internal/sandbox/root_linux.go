@@ -1,12 +1,14 @@
 package sandbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -88,12 +90,37 @@ func enterRoot(l *gridv1.ExecutorLoad) error {
 	} else if env != "" {
 		b.bind(env, EnvironmentDir, readOnly)
 	}
-	b.create(WorkDir, makeFolder)
+	b.addWorkDir(cmp.Or(l.GetSandbox().GetAbsolutePath(), WorkDir))
 	b.create(privateDir, func(path string) error { return os.Chmod(path, 0) })
 	if b.err != nil {
 		return b.err
 	}
 	return pivot(b.root)
+}
+
+// addWorkDir creates the mount point of the working directory, for a path that manifest.CanMountAt accepts. Its parents are read-only
+// even below a temporary folder. Otherwise a unit could replace one by a link, and so have something else unmounted.
+func (b *rootBuilder) addWorkDir(dir string) {
+	const parents = privateDir + "/parents"
+	for _, temporary := range []string{TempDir, sharedMemoryDir} {
+		if first := firstBelow(temporary, dir); first != "" {
+			b.create(parents+dir, makeFolder)
+			b.bind(filepath.Join(b.root, parents, temporary, first), filepath.Join(temporary, first), readOnly)
+		}
+	}
+	if b.create(dir, makeFolder); !strings.HasPrefix(dir+"/", WorkDir+"/") {
+		b.link(WorkDir, dir)
+	}
+}
+
+// firstBelow returns the entry of a folder that is or contains a path, or "".
+func firstBelow(folder, path string) string {
+	rest, isBelow := strings.CutPrefix(path, folder+"/")
+	if !isBelow {
+		return ""
+	}
+	first, _, _ := strings.Cut(rest, "/")
+	return first
 }
 
 func (b *rootBuilder) addSystem() {

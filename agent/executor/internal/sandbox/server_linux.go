@@ -29,11 +29,13 @@ func (s *server) openSandbox() (err error) {
 	if err := errors.Join(startLoopback(), enterRoot(s.load)); err != nil {
 		return err
 	}
-	if s.workspace, err = openWorkspace(); err != nil {
+	setup := s.load.GetSandbox()
+	if s.workspace, err = openWorkspace(setup); err != nil {
 		return err
 	}
+	setup.Variables = host.SetVariable(setup.GetVariables(), "PWD="+s.workspace.startDir())
 	s.warning = errors.Join(s.warning, customizePythons())
-	return confine(s.load.GetSandbox().GetDiskBytes())
+	return confine(setup.GetDiskBytes())
 }
 
 func (s *server) nextRequest() (*gridv1.ExecutorRequest, error) {

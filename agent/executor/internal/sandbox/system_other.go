@@ -14,7 +14,7 @@ func InstallerFolders() (packages, prefix string) { return InputDir, Environment
 
 func systemVariables() []string {
 	return []string{
-		"PATH=" + SystemPath, "PWD=" + WorkDir, "HOME=" + HomeDir, "TMPDIR=" + TempDir, "USER=grid", "LANG=C.UTF-8",
+		"PATH=" + SystemPath, "HOME=" + HomeDir, "TMPDIR=" + TempDir, "USER=grid", "LANG=C.UTF-8",
 		"GRID_CHECKPOINT=" + CheckpointDir, "GRID_STOP=" + StopFile,
 	}
 }

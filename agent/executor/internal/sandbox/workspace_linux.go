@@ -7,11 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"idlegrid/agent/executor/internal/outputs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -26,19 +28,25 @@ const (
 type workspace struct {
 	changes, out, temp, home, sharedMemory, checkpoint folder
 
+	dir     string // where units see the working directory
+	start   string // the subfolder in which they start, or ""
 	mounted bool
 	copies  bool // the scratch file system cannot hold an overlay, so each unit gets copies of the inputs
 }
 
-func openWorkspace() (*workspace, error) {
+func openWorkspace(setup *gridv1.ExecutorSandbox) (*workspace, error) {
 	// Without extended attributes, as on tmpfs before Linux 6.6, an overlay mounts but cannot remove an input's folder.
 	w := &workspace{copies: unix.Setxattr(writableDir, "user.idlegrid", []byte{1}, 0) != nil}
+	w.dir, w.start = cmp.Or(setup.GetAbsolutePath(), WorkDir), setup.GetStartFolder()
+	w.temp.kept, w.sharedMemory.kept = firstBelow(TempDir, w.dir), firstBelow(sharedMemoryDir, w.dir)
 	if err := makeFolder(changesDir); err != nil {
 		return nil, err
 	}
 	return w, errors.Join(w.changes.open(changesDir), w.out.open(OutputDir), w.temp.open(TempDir), w.home.open(HomeDir),
 		w.sharedMemory.open(sharedMemoryDir), w.checkpoint.open(CheckpointDir))
 }
+
+func (w *workspace) startDir() string { return filepath.Join(w.dir, w.start) }
 
 // mount provides the working directory, unless it is mounted already.
 func (w *workspace) mount() error {
@@ -53,15 +61,15 @@ func (w *workspace) mount() error {
 			}
 			// Without "volatile", unmounting would sync the whole disk.
 			const options = "userxattr,volatile,lowerdir=" + InputDir + ",upperdir=" + changesDir + ",workdir=" + overlayStateDir
-			if unix.Mount("overlay", WorkDir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options) == nil {
-				return os.NewSyscallError("write to the working directory", unix.Access(WorkDir, unix.W_OK))
+			if unix.Mount("overlay", w.dir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options) == nil {
+				return os.NewSyscallError("write to the working directory", unix.Access(w.dir, unix.W_OK))
 			}
 			w.copies = true
 		}
 		if err := copyInputs(changesDir, InputDir); err != nil {
 			return fmt.Errorf("copy the inputs: %w", err)
 		}
-		return bind(changesDir, WorkDir, writable)
+		return bind(changesDir, w.dir, writable)
 	})
 }
 
@@ -71,7 +79,7 @@ func (w *workspace) unmount() error {
 		return nil
 	}
 	w.mounted = false
-	if err := unconfined(func() error { return unix.Unmount(WorkDir, unix.MNT_DETACH) }); err != nil {
+	if err := unconfined(func() error { return unix.Unmount(w.dir, unix.MNT_DETACH) }); err != nil {
 		return fmt.Errorf("unmount the working directory: %w", err)
 	}
 	return errors.Join(emptyOverlayState(), w.changes.empty())
@@ -100,7 +108,7 @@ func (w *workspace) reset() error {
 // collect finds the unit's result files.
 func (w *workspace) collect(r *results) error {
 	if w.copies || !w.changes.untouched() || !w.out.untouched() {
-		if err := cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, ""), r.findEffects(changesDir, InputDir, ".", w.copies)); err != nil {
+		if err := cmp.Or(r.collect(changesDir, InputDir, ""), r.collect(OutputDir, "", w.start), r.findEffects(changesDir, InputDir, ".", w.copies)); err != nil {
 			return err
 		}
 	}
@@ -108,7 +116,7 @@ func (w *workspace) collect(r *results) error {
 		r.findStrays(HomeDir, "~", outputs.IsSettings)
 	}
 	if r.selection.IsEmpty() && !w.temp.untouched() {
-		r.findStrays(TempDir, TempDir, outputs.IsScratch)
+		r.findStrays(TempDir, TempDir, func(entry string) bool { return entry == w.temp.kept || outputs.IsScratch(entry) })
 	}
 	return nil
 }
@@ -121,7 +129,10 @@ func hidesLowerLayer(dir string) bool {
 }
 
 // folder is a folder that stays open, so that it is cheap to check after every unit.
-type folder struct{ *os.File }
+type folder struct {
+	*os.File
+	kept string // an entry that belongs to the sandbox, or ""
+}
 
 func (f *folder) open(path string) (err error) {
 	f.File, err = os.Open(path)
@@ -148,7 +159,7 @@ func (f folder) empty() error {
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
+	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == f.kept }) {
 		if err := os.RemoveAll(filepath.Join(f.Name(), e.Name())); err != nil {
 			return err
 		}

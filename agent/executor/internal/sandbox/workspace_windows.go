@@ -61,7 +61,7 @@ func (w *workspace) collect(r *results) error {
 	if err := w.checkFolders(); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.collect(string(w.work), w.inputs), r.findEffects(string(w.work), w.inputs, ".", true)); err != nil {
+	if err := cmp.Or(r.collect(string(w.work), w.inputs, ""), r.findEffects(string(w.work), w.inputs, ".", true)); err != nil {
 		return err
 	}
 	if w.home.isIntact() {
