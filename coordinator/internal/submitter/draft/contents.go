@@ -122,10 +122,9 @@ func commandAndValues(job *jobfile.Spec) []string {
 
 // open is sent.Job.Open.
 func (d *Draft) open(f sent.File) (fs.File, error) {
-	if first, member, _ := strings.Cut(f.Path, "/"); d.line != nil {
-		if wheel, isCopy := d.software.wheels[path.Join(d.line.PackagesDir, first)]; isCopy {
-			return wheel.Open(member)
-		}
+	first, member, _ := strings.Cut(f.Path, "/")
+	if wheel, isCopy := d.software.wheels[path.Join(d.software.dir, first)]; isCopy {
+		return wheel.Open(member)
 	}
 	if filepath.IsAbs(f.Path) { // a file of values
 		return os.Open(f.Path)

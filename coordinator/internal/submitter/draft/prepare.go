@@ -91,10 +91,11 @@ func (d *Draft) prepare(ctx context.Context, source Source, o *Options) error {
 	}
 	if d.line != nil {
 		d.Adviser.Form = LineForm
-		if err := d.addSoftware(ctx, o); err != nil {
-			return err
-		}
 	}
+	if err := d.addSoftware(ctx, o); err != nil {
+		return err
+	}
+	d.checkEnvironmentIsSent(o)
 	if err := await.Call(ctx, func() error { return d.listContents(!o.SkipUnsent) }); err != nil {
 		return err
 	}

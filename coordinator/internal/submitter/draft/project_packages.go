@@ -16,35 +16,36 @@ import (
 	"idlegrid/jobs/notice"
 )
 
-// findProjectPackages sets the project's file of packages, and the programs that it does not cover, for a line that lists no packages.
-func (d *Draft) findProjectPackages(notify func(notice.Notice)) {
-	c, list := &d.software, d.Spec.Followed
-	if slices.ContainsFunc(list.Calls, calls.Call.RunsActivePython) || d.line.SuggestsPython {
-		c.projectFile = findEnvironmentFile()
+// findProjectFile returns the file of packages that a line falls back on, or "".
+func (d *Draft) findProjectFile() string {
+	if slices.ContainsFunc(d.Spec.Followed.Calls, calls.Call.RunsActivePython) || d.line.SuggestsPython {
+		return findEnvironmentFile()
 	}
+	return ""
+}
+
+// listPrograms sets the programs that the project's file does not cover.
+func (d *Draft) listPrograms() {
+	c, list := &d.software, d.Spec.Followed
+	c.programs = nil
 	isSeen := map[string]bool{}
 	for _, call := range list.Calls {
 		if !isSeen[call.Program] && (c.projectFile == "" || !call.RunsActivePython()) {
 			c.programs, isSeen[call.Program] = append(c.programs, call.Program), true
 		}
 	}
+}
+
+// reportPrograms names the calls whose packages the job cannot get.
+func (d *Draft) reportPrograms(notify func(notice.Notice)) {
+	c := &d.software
 	for _, name := range c.programs {
 		if calls.LanguageOfProgram(name) == calls.Python && strings.Contains(name, "/") && pythonenv.DirOf(name) != "" {
 			notify(notice.OtherProgram.About(name).Newf("%s works only on this computer", name).WithHint("activate its environment, and write python instead"))
 		}
 	}
-	if c.projectFile != "" {
-		notify(notice.Infof("the packages come from %s", c.projectFile))
-		return
-	}
-	if list.Doubt != "" && c.hasOwnPackages() {
-		notify(notice.Unknown.Newf("cannot tell which packages %s needs: list them with -p or --environment", list.Doubt))
-	}
-	for _, name := range list.Activated {
-		if active := pythonenv.Active(software.PythonOf(c.programs)); active != nil && !active.Is(name) {
-			notify(notice.OtherProgram.About("python").Newf("the job activates %s, but gridctl takes its packages from %s", name, active.Dir).
-				WithHint("activate " + name + " before you run gridctl"))
-		}
+	if doubt := d.Spec.Followed.Doubt; doubt != "" && d.findProjectFile() == "" && c.hasOwnPackages() {
+		notify(notice.Unknown.Newf("cannot tell which packages %s needs: list them with -p or --environment", doubt))
 	}
 }
 

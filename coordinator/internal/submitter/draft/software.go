@@ -3,13 +3,16 @@ package draft
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
+	"idlegrid/coordinator/internal/submitter/projectenv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -26,19 +29,50 @@ type softwareChoice struct {
 	// before is the job without the packages that package software has chosen. It is nil if that had nothing to decide.
 	before *jobfile.Spec
 	wheels map[string]pythonenv.Wheel // the copies of the user's packages, by path
+	dir    string                     // that has those copies
 }
 
-// addSoftware gives a line the user's software, unless its flags list packages.
+// addSoftware gives a job the packages that it does not list itself. An installed environment wins over the project's file.
 func (d *Draft) addSoftware(ctx context.Context, o *Options) error {
-	if d.line.listsPackages() {
-		return nil
+	isNamed := d.line == nil || d.line.listsPackages()
+	if isNamed && d.Spec.EnvironmentFile != jobfile.ActiveEnvironment {
+		return d.pinPython()
 	}
-	if d.findProjectPackages(o.Notify); d.software.projectFile != "" {
-		if err := d.usePackages(jobfile.PackageList{Environment: d.software.projectFile}); err != nil {
+	if d.listPrograms(); isNamed {
+		return d.chooseSoftware(ctx, o, false)
+	}
+	if err := d.activateEnvironment(ctx, o); err != nil {
+		return err
+	}
+	d.reportPrograms(o.Notify)
+	file, installed := d.findProjectFile(), projectenv.Active(cmp.Or(software.PythonOf(d.software.programs), "python3"))
+	if file == "" {
+		return d.chooseSoftware(ctx, o, false)
+	}
+	if doubt := d.Spec.Followed.Doubt; installed != "" && doubt != "" {
+		o.Notify(notice.Infof("%v: cannot tell which code %s runs", software.ErrNoDiscovery, doubt))
+	} else if installed != "" && o.CountPrograms != nil {
+		err := d.chooseSoftware(ctx, o, true)
+		if !errors.Is(err, software.ErrNoDiscovery) {
 			return err
 		}
+		o.Notify(notice.Infof("%v", err))
 	}
-	if o.CountPrograms == nil || !slices.ContainsFunc(d.software.programs, software.Concerns) {
+	o.Notify(notice.Infof("the packages come from %s", file))
+	d.software.projectFile = file
+	d.listPrograms()
+	if err := d.usePackages(jobfile.PackageList{Environment: file}); err != nil {
+		return err
+	}
+	if err := d.pinPython(); err != nil {
+		return err
+	}
+	return d.chooseSoftware(ctx, o, false)
+}
+
+// chooseSoftware adds the packages that package software chooses. hasFallback is that of software.Options.
+func (d *Draft) chooseSoftware(ctx context.Context, o *Options, hasFallback bool) error {
+	if o.CountPrograms == nil || !hasFallback && !slices.ContainsFunc(d.software.programs, software.Concerns) {
 		return nil
 	}
 	err := d.Spec.ResolvePackages(ctx, environment.Options{Notify: software.OnlyProgress(o.Notify)})
@@ -49,7 +83,7 @@ func (d *Draft) addSoftware(ctx context.Context, o *Options) error {
 		return err
 	}
 	options := d.softwareOptions(o.Notify, o.CountPrograms)
-	options.WillRun = o.downloads()
+	options.WillRun, options.HasFallback = o.downloads(), hasFallback
 	choice, err := software.Choose(ctx, d.Spec, options)
 	if err != nil {
 		return err
@@ -67,11 +101,21 @@ func (l *Line) listsPackages() bool {
 	return len(l.Definition.Packages.Specs) > 0 || l.Definition.Packages.Environment != ""
 }
 
-// useChoice adds packages to a line, and writes their files.
+// useChoice adds packages to a job, and writes their files.
 func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
-	dir, list := d.line.PackagesDir, d.line.Definition.Packages
-	if _, err := os.Lstat(dir); err == nil && choice.Python.HasFiles() && !d.line.ReplacePackages {
+	line := cmp.Or(d.line, &Line{PackagesDir: ".gridctl-" + d.Spec.Job.Name + "-packages"})
+	dir, list, local := line.PackagesDir, line.Definition.Packages, line.PackagesDir
+	if d.line == nil { // The folder has the copies of an earlier submission.
+		local = filepath.Join(d.Spec.Dir, dir)
+		if err := os.RemoveAll(local); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Lstat(local); err == nil && choice.Python.HasFiles() && !line.ReplacePackages {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", dir), "--replace overwrites it")
+	}
+	if d.software.dir = dir; list.Environment == jobfile.ActiveEnvironment {
+		list.Environment = ""
 	}
 	d.software.before, d.software.wheels = d.Spec, map[string]pythonenv.Wheel{}
 	d.files = d.sentFiles(nil)
@@ -84,17 +128,19 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 			return err
 		}
 	}
-	if err := choice.Python.Write(dir, cmp.Or(d.line.Backups, &undo.Backups{})); err != nil {
+	if err := choice.Python.Write(local, cmp.Or(line.Backups, &undo.Backups{})); err != nil {
 		return err
 	}
-	if list.Specs, list.Wheels = choice.Packages, slices.Sorted(maps.Keys(d.software.wheels)); len(choice.Python.Pins) > 0 {
+	if list.Specs, list.Wheels = append(list.Specs, choice.Packages...), slices.Sorted(maps.Keys(d.software.wheels)); len(choice.Python.Pins) > 0 {
 		list.Environment = path.Join(dir, pythonenv.RequirementsFile)
 	}
 	return d.usePackages(list)
 }
 
 func (d *Draft) usePackages(list jobfile.PackageList) error {
-	d.line.Definition.Packages = list
+	if d.line != nil {
+		d.line.Definition.Packages = list
+	}
 	spec, err := d.Spec.WithPackages(list, d.name)
 	if err == nil {
 		d.Spec = spec

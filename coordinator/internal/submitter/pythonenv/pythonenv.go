@@ -65,19 +65,6 @@ func Providing(program string) *Environment {
 	return nil
 }
 
-// Is reports whether a folder, or a name for conda activate, means this environment.
-func (e *Environment) Is(name string) bool {
-	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
-		name = filepath.Join(os.Getenv("HOME"), rest)
-	}
-	if name == os.Getenv("CONDA_DEFAULT_ENV") {
-		name = os.Getenv("CONDA_PREFIX")
-	}
-	own, ownErr := os.Stat(e.Dir)
-	other, otherErr := os.Stat(name) //nolint:gosec // The user's own script names it.
-	return ownErr == nil && otherErr == nil && os.SameFile(own, other)
-}
-
 // DirOf returns the folder of the venv or conda environment that has an interpreter, or "".
 func DirOf(interpreter string) string {
 	for _, dir := range []string{filepath.Dir(interpreter), filepath.Dir(filepath.Dir(interpreter))} {

@@ -32,6 +32,8 @@ type plan struct {
 	isWhole   map[string]bool // the folders of the conda environments that are sent
 	foreign   []string        // the R packages that the user has from elsewhere than CRAN
 	notices   []notice.Notice
+
+	discoveryErr error // why the plan may lack Python packages
 }
 
 func (s *survey) plan(ctx context.Context, programs []program) *plan {

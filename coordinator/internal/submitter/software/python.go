@@ -86,6 +86,9 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 			err = errors.Join(err, w.addEnvironment(p.conda))
 		}
 	}
+	if !w.hasAllOf(active) {
+		w.discoveryErr = err
+	}
 	switch {
 	case err == nil:
 		w.usePython(choice, programs)

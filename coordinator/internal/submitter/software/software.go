@@ -19,6 +19,7 @@ package software
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -47,7 +48,12 @@ type Options struct {
 	Arguments map[string]bool
 	// ProjectFile is the list of packages that the job has taken from its folder. -p would replace it.
 	ProjectFile string
+	// HasFallback makes Choose return ErrNoDiscovery, and report nothing, unless it finds all of the job's Python packages.
+	HasFallback bool
 }
+
+// ErrNoDiscovery is an error of Choose.
+var ErrNoDiscovery = errors.New("cannot choose from the installed packages")
 
 // Choice is the software to add to a job.
 type Choice struct {
@@ -68,6 +74,9 @@ func Choose(ctx context.Context, spec *jobfile.Spec, o Options) (Choice, error) 
 	}
 	if ctx.Err() != nil {
 		return Choice{}, context.Cause(ctx)
+	}
+	if cause := cmp.Or(wanted.discoveryErr, err); o.HasFallback && (cause != nil || solved.set.Versions["python"] == "") {
+		return Choice{}, fmt.Errorf("%w: %s", ErrNoDiscovery, oneLine(cmp.Or(cause, errors.New("the job has no known call of Python"))))
 	}
 	if err != nil {
 		wanted.warnOfFailure(wanted.programs, err)
@@ -154,8 +163,6 @@ func (s *survey) warnOfPersonalPrograms(ctx context.Context, w *plan, set enviro
 			remedy = s.plan(ctx, append(slices.Clone(w.programs), p)).remedy(ctx)
 		case p.conda != nil && p.origin == fromPC: // One of systemUtilities.
 			topic, remedy = notice.MayDiffer, "if its version matters, "+s.listHint()
-		case slices.Contains(installers, p.name) && len(s.spec.Followed.Activated) > 0: // The job's packages are active without it.
-			continue
 		case s.ProjectFile == "" && slices.ContainsFunc(s.listed.Requested, func(name string) bool { return name != "python" }):
 			topic, remedy = notice.Unknown, "unless one of the job's packages has it, "+remedy
 		}

@@ -99,16 +99,10 @@ func (r *reader) source(builtin string, args []string) {
 		return
 	}
 	name := r.resolve(args[0])
-	if name == "activate" && len(args) > 1 { // the older form of conda activate
-		r.activate(args[1])
+	if r.sourceActivation(builtin, name, args[1:]) {
 		return
 	}
 	script := r.findScript(name)
-	if environment, found := strings.CutSuffix(name, "/bin/activate"); found {
-		r.activate(cmp.Or(r.locate(environment), environment))
-		r.add(Call{Program: builtin, Language: Other, Script: script}) // It only sets variables, but the script would fail without it.
-		return
-	}
 	if script == "" {
 		return
 	}
@@ -120,14 +114,5 @@ func (r *reader) source(builtin string, args []string) {
 	r.readFile(script)
 	if r.file = outer.file; len(args) > 1 {
 		r.args = outer.args
-	}
-}
-
-const condaPrograms = "conda mamba micromamba"
-
-func (r *reader) activate(environment string) {
-	const maxActivated = 16
-	if name := display(r.resolve(environment)); len(r.list.Activated) < maxActivated && !slices.Contains(r.list.Activated, name) {
-		r.list.Activated = append(r.list.Activated, name)
 	}
 }

@@ -32,8 +32,12 @@ type List struct {
 	Calls []Call
 	// Functions has the names of the functions of Job.Env that are called.
 	Functions []string
-	// Activated has the Python environments that the command activates, by folder or by conda's name.
-	Activated []string
+	// Environments has each distinct choice of an installed environment. The commands of its tool are not among Calls.
+	Environments []Environment
+	// StandIns has the packages of package standin that those commands need.
+	StandIns []string
+	// Refusal describes the first such command that no stand-in can honour. It is zero if there is none.
+	Refusal Refusal
 	// Doubt describes the first command whose calls are unknown, such as `"$TOOL a" in run.sh`. It is empty if the list is complete.
 	Doubt string
 
@@ -45,6 +49,9 @@ type List struct {
 	// Variables are read before the script sets them.
 	Variables []string
 }
+
+// Refusal is the reason why a command cannot work on the PCs, with the remedy.
+type Refusal struct{ Reason, Hint string }
 
 // Call is one start of a program. At most one of Script, Module and Code is set.
 type Call struct {

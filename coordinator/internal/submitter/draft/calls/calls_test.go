@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -13,6 +12,7 @@ import (
 func jobOf(script string, values ...string) Job {
 	files := map[string]string{
 		"run.sh": script, "a.py": "", "b.py": "", "my fit.py": "", "sub/a.py": "", "a.R": "", "a.pl": "", "sim": "\x7fELF\x00", "locked.sh": "",
+		"inline.py":        "#!/usr/bin/env -S uv run --script\n# /// script\n# ///",
 		".venv/pyvenv.cfg": "", ".venv/bin/pip": "#!/bin/python",
 		"tool": "#!/usr/bin/env -S python3 -u\n", "sum": "#!/usr/bin/awk -f\n", "plain": "#!\npython a.py", ".venv/bin/activate": "python b.py",
 		"wrap.sh": `#!/bin/sh` + "\n" + `"$@"`, "default.sh": `python ${1:-${S:-a.py}}`, "lib.sh": "S=b.py\nused() { python a.py; }\nunused() { ./tool; }",
@@ -74,7 +74,7 @@ var followed = map[string][]string{
 	"?": {
 		"$TOOL a.py", "python $UNSET", "python *.py", "cd $(mktemp -d); python a.py", "cat a.py | python", "ls | xargs python", `eval "$(x)"`,
 		"S=a.py; x && S=b.py; python $S", "if x; then cd sub; fi; python a.py", "S=a.py; read S; python $S", "echo 1 >a.py; python a.py",
-		"uv run python a.py", "strace ./tool", "uv run a.py", "hyperfine 'python a.py'", "parallel exported ::: 1", "if ( fi", `c=(python a.py); "${c[@]}"`,
+		"poetry run python a.py", "strace ./tool", "poetry run a.py", "hyperfine 'python a.py'", "parallel exported ::: 1", "if ( fi", `c=(python a.py); "${c[@]}"`,
 		"for n in a; do x >$n.py; python $n.py; done", "cp x sub/a.py; cd sub; python a.py",
 		"if x; then f() { python a.py; }; else f() { python b.py; }; fi; f",
 	},
@@ -161,9 +161,8 @@ func TestValuesThatAreDataAreNotRead(t *testing.T) {
 	}
 }
 
-func TestDoubtAndActivatedEnvironments(t *testing.T) {
-	list := Follow(jobOf(`. "$PWD/.venv/bin/activate"; conda activate ml; "$TOOL"  a | sort; $SECOND`))
-	if list.Doubt != "`\"$TOOL\" a` in run.sh" || !slices.Equal(list.Activated, []string{".venv", "ml"}) {
+func TestDoubtNamesTheFirstCommand(t *testing.T) {
+	if list := Follow(jobOf(`"$TOOL"  a | sort; $SECOND`)); list.Doubt != "`\"$TOOL\" a` in run.sh" {
 		t.Errorf("%+v", list)
 	}
 }

@@ -25,6 +25,7 @@ type reader struct {
 
 	parser      *syntax.Parser
 	isListed    map[Call]bool
+	isUsed      map[Environment]bool
 	scripts     map[string]*memo
 	files       map[string]*scriptFile
 	cachedBytes int
@@ -32,7 +33,7 @@ type reader struct {
 
 func newReader(j Job) *reader {
 	return &reader{
-		job: j, parser: syntax.NewParser(), written: map[string]bool{},
+		job: j, parser: syntax.NewParser(), written: map[string]bool{}, isUsed: map[Environment]bool{},
 		isListed: map[Call]bool{}, scripts: map[string]*memo{}, files: map[string]*scriptFile{},
 	}
 }

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -68,6 +69,8 @@ func classify(words []string, end int) Command {
 			a.Role = Path
 		case a.Role == selection, (name == "test" || name == "[") && i > 0 && hasAny(words[i-1:min(i+2, end)], "= == != -eq -ne -lt -le -gt -ge"):
 			a.Role = Text
+		case i == 1 && isListed(name, "source .") && activationScript().MatchString(a.Word) && (!filepath.IsLocal(a.Word) || a.Word[0] == '~'):
+			a.Role = Text // The units skip it.
 		}
 	}
 	return c

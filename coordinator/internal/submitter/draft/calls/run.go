@@ -113,6 +113,9 @@ func (r *reader) start(words []string, isShebang bool) {
 			return
 		}
 	}
+	if r.runEnvironmentTool(words, isShebang) {
+		return
+	}
 	r.add(Call{Program: program, ProgramFile: r.awkProgram(words)})
 	_, isWrapper := wrappers[programName(program)]
 	if isWrapper {
@@ -121,8 +124,6 @@ func (r *reader) start(words []string, isShebang bool) {
 	switch w := unwrap(words); {
 	case w.start < len(words):
 		r.runWrapped(w, words, isShebang)
-	case len(words) > 2 && words[1] == "activate" && isListed(programName(program), condaPrograms):
-		r.activate(words[len(words)-1])
 	case isListed(programName(program), notebookRunners):
 		r.runNotebooks(program, programName(program), words[1:])
 	case isListed(program, "cp mv tee"):
@@ -150,7 +151,7 @@ func (r *reader) awkProgram(words []string) string {
 func (r *reader) searchPath(program string) string {
 	for _, dir := range r.localFolders("PATH") {
 		if environment := path.Dir(dir); r.job.IsFile(path.Join(environment, "pyvenv.cfg")) || r.job.IsFile(path.Join(environment, "conda-meta/history")) {
-			r.activate(environment) // Its programs work only on this computer.
+			r.useEnvironment(Environment{Name: environment, Dir: "."}) // Its programs work only on this computer.
 		} else if !strings.Contains(program, "/") && r.job.IsFile(path.Join(dir, program)) {
 			return path.Join(jobFolder, dir, program)
 		}

@@ -38,6 +38,7 @@ func (r *reader) runInterpreter(p interpreter, words []string, isShebang bool) {
 		}
 	}
 	call := Call{Program: display(words[0]), Language: p.language, IsExecuted: isShebang}
+	r.interpreter = programName(words[0])
 	if p.language == Python || p.language == R {
 		call.Dir, call.PythonPath = r.locate("."), strings.Join(r.localFolders("PYTHONPATH"), ":")
 	}

@@ -13,11 +13,12 @@ const jobFolder = "/\U000F0001"
 
 // shell is the state of one shell process. Its parts are never modified in place, so a copy is a snapshot.
 type shell struct {
-	bindings   *binding
-	exportsAll bool     // set -a
-	args       []string // from $0; a last one that is Unknown stands for any number
-	folder     *folder  // nil for the job's folder
-	pushed     []*folder
+	interpreter string // such as bash
+	bindings    *binding
+	exportsAll  bool     // set -a
+	args        []string // from $0; a last one that is Unknown stands for any number
+	folder      *folder  // nil for the job's folder
+	pushed      []*folder
 
 	file    string // the script that is being read, as BASH_SOURCE has it
 	command *syntax.CallExpr

@@ -12,6 +12,9 @@ type wrapper struct {
 	replaced string // the options whose value stands for other text in the command
 	query    string // the options with which it runs nothing
 	operands int    // the words between the options and the command
+
+	subcommand string // the first operand of a tool for environments, without which it is not a wrapper
+	flags      string // the options without a value that its stand-in accepts
 }
 
 var wrappers = byProgram(map[string]wrapper{
@@ -33,6 +36,14 @@ var wrappers = byProgram(map[string]wrapper{
 	"timeout":        {operands: 1, values: "-k -s --kill-after --signal"},
 	"xargs":          {values: "-E -L -P -a -d -n -s --arg-file --delimiter --max-args --max-chars --max-procs", replaced: "-I"},
 	"xvfb-run":       {values: "-e -f -n -p -s -w --error-file --server-args --server-num"},
+
+	// standin/tool.sh has the same options.
+	"uv": {
+		subcommand: "run", values: "-p --extra --group --package --project --python",
+		flags: "-m -q -s --active --all-extras --all-groups --all-packages --frozen --locked --module --no-dev --no-progress --no-sync --offline --quiet --script",
+	},
+	"pixi":        {subcommand: "run", values: "-e -m --environment --manifest-path", flags: "-q --as-is --frozen --locked --no-install --no-progress --quiet"},
+	condaPrograms: {subcommand: "run", values: "-n -p --name --prefix", flags: "-s --live-stream --no-capture-output"},
 })
 
 // wrapping says how a program runs the command in its arguments.
@@ -41,6 +52,7 @@ type wrapping struct {
 	folder      string
 	replaced    string
 	assignments []string // NAME=VALUE
+	options     []string // OPTION or OPTION=VALUE
 }
 
 func unwrap(words []string) wrapping {
@@ -53,8 +65,10 @@ func unwrap(words []string) wrapping {
 		switch word := words[i]; {
 		case isListed(word, w.query):
 			return found
-		case strings.HasPrefix(word, "-"):
+		case word == "--":
+		case strings.HasPrefix(word, "-") && (word != "-" || name != "uv"):
 			option, value, next := readOption(words, i, w.values+" "+w.folder+" "+w.replaced)
+			found.options = append(found.options, strings.TrimSuffix(option+"="+value, "="))
 			if i = next - 1; isListed(option, w.folder) {
 				found.folder = value
 			} else if isListed(option, w.replaced) {
@@ -62,6 +76,8 @@ func unwrap(words []string) wrapping {
 			}
 		case name == "env" && strings.Contains(word, "=") && words[i-1] != "-S":
 			found.assignments = append(found.assignments, word)
+		case w.subcommand != "":
+			isWrapper, w.subcommand = word == w.subcommand, ""
 		case w.operands > 0:
 			w.operands--
 		default:

@@ -11,14 +11,20 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/draft/calls"
+	"idlegrid/coordinator/internal/submitter/standin"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/jobdir"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 	"idlegrid/jobs/upload"
 	"idlegrid/jobs/yamlfile"
 )
+
+// ActiveEnvironment is the value of the key environment that asks for the user's installed packages.
+const ActiveEnvironment = "active"
 
 // packageLoader reads the job's packages and platforms.
 type packageLoader struct {
@@ -62,6 +68,21 @@ func (s *Spec) Packages() (environment.Request, []environment.Set) {
 	return s.environment.request, s.environment.sets
 }
 
+// exactPython matches a conda spec that chooses a version of Python.
+var exactPython = lazy.Regexp(`^(\S+::)?python(==?| +=*)\d`)
+
+// PinPython gives the Python packages of EnvironmentFile a minor version of Python, unless the job chooses one. It returns the specs that
+// it has added.
+func (s *Spec) PinPython(version string) []string {
+	request, _ := s.Packages()
+	hasPython := len(request.Pip)+len(request.Wheels) > 0 || slices.ContainsFunc(request.Packages, func(spec string) bool { return strings.HasPrefix(spec, "python") })
+	if version == "" || !hasPython || slices.ContainsFunc(request.Packages, exactPython().MatchString) {
+		return nil
+	}
+	s.environment.request.Packages = append(request.Packages, "python="+version)
+	return []string{"python=" + version}
+}
+
 // Build is that of upload.Recipe, with the packages that ResolvePackages has found.
 func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*upload.Build, error) {
 	r := s.Recipe
@@ -71,16 +92,28 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*upload.Build, error)
 	}
 	for _, set := range sets {
 		r.Job.PrivatePackages = r.Job.PrivatePackages || set.Private
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(s.Followed.StandIns))) {
+			p, err := standin.Package(name)
+			if err != nil {
+				return nil, err
+			}
+			set.Packages = append(slices.Clip(set.Packages), p)
+		}
 		for i, p := range set.Packages {
 			file := upload.LocalFile(p.Path, p.Blob)
 			file.Public = !set.Private && !strings.HasSuffix(p.Name, ".whl")
 			r.PackageFiles = append(r.PackageFiles, upload.PackageFile{Path: fmt.Sprintf("%s%05d/%s", manifest.PackageFolder(set.Platform), i, p.Name), File: file})
 		}
 	}
+	if slices.Contains(r.Job.Platforms, manifest.WindowsPlatform) { // Windows cannot start the stand-ins, which are shell scripts.
+		if r.Job.Args = calls.WithoutRunner(r.Job.Args); r.Job.Combine != nil {
+			r.Job.Combine = &manifest.Combine{Native: r.Job.Combine.Native, Args: calls.WithoutRunner(r.Job.Combine.Args)}
+		}
+	}
 	return r.Build(submitter, now)
 }
 
-// WithPackages returns the job of a Definition with other packages, without reading its commands and files again. The packages are not
+// WithPackages returns the job with other packages, without reading its commands and files again. The packages are not
 // resolved yet.
 func (s *Spec) WithPackages(p PackageList, name string) (*Spec, error) {
 	dir, err := jobdir.Open(s.Dir, s.Allowed)
@@ -97,15 +130,12 @@ func (s *Spec) WithPackages(p PackageList, name string) (*Spec, error) {
 			l.files.shared[input] = "inputs"
 		}
 	}
-	fields, _ := l.Fields(yamlfile.Field{Node: nodeOf(append(p.keys(), key{"command", s.Job.Args}))}, Keys())
+	fields, _ := l.Fields(yamlfile.Field{Node: nodeOf(append(p.keys(), withoutEmpty([]key{{"command", s.Job.Args}, {"platforms", s.givenPlatforms}})...))}, Keys())
 	if l.load(fields); len(l.Problems) > 0 {
 		return nil, l.Problems.Sorted()
 	}
-	isSettled := func(note string) bool {
-		return slices.Contains(changed.Notes, note) ||
-			changed.environment != nil && len(s.Followed.Activated) > 0 && note == activationNote(s.Followed.Activated[0])
-	}
-	changed.Notes = append(changed.Notes, slices.DeleteFunc(slices.Clone(s.Notes), isSettled)...)
+	isRepeated := func(note string) bool { return slices.Contains(changed.Notes, note) }
+	changed.Notes = append(changed.Notes, slices.DeleteFunc(slices.Clone(s.Notes), isRepeated)...)
 	return &changed, nil
 }
 
@@ -121,7 +151,11 @@ func (l *packageLoader) load(f map[string]yamlfile.Field) {
 		return
 	}
 	e := &specEnvironment{places: map[string]yamlfile.Problem{"": l.placeOf(given[0])}}
-	if file := f["environment"]; file.Present() {
+	if file := f["environment"]; file.Present() && file.Node.GetToken().Value == ActiveEnvironment {
+		if l.spec.EnvironmentFile = ActiveEnvironment; len(given) > 1 {
+			l.Wrong(file, "cannot be "+ActiveEnvironment+" together with packages or wheels", "install those in your environment instead")
+		}
+	} else if file.Present() {
 		l.environmentFile(file, e)
 	}
 	for _, item := range l.oneOrMany(f["packages"]) {
@@ -178,7 +212,7 @@ func (l *packageLoader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 		e.places[spec] = yamlfile.Problem{File: cmp.Or(e.request.IncludedFrom[spec], l.localPath(name)), Line: at.Line, Column: at.Column}
 	}
 	e.wheels = l.wheelSources(e.request.Wheels)
-	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
+	l.spec.Notes, l.spec.EnvironmentFile = append(l.spec.Notes, e.request.Notes...), name
 	if l.files.shared[name] != "" && e.request.HasCredentials() {
 		l.spec.Notices = append(l.spec.Notices, notice.Warningf("%s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name))
 	}

@@ -40,6 +40,7 @@ func (l *packageLoader) platforms(f map[string]yamlfile.Field) {
 	if given.Present() && l.requireNative(given) {
 		known := []string{linuxAMD64, linuxARM64, manifest.WindowsPlatform}
 		j.Platforms = slices.Compact(slices.Sorted(slices.Values(l.texts(given))))
+		l.spec.givenPlatforms = j.Platforms
 		for _, name := range j.Platforms {
 			if !slices.Contains(known, name) {
 				l.Wrong(given, fmt.Sprintf("has %q, where native commands cannot run", yamlfile.Clip(name)), "choose from "+strings.Join(known, ", "))
@@ -92,7 +93,7 @@ func (l *packageLoader) looksPortable() bool {
 	if !j.IsNative() {
 		command = j.Combine.Args
 	}
-	if len(command) == 0 || calls.LanguageOfProgram(command[0]) == calls.Shell || strings.Contains(command[0], "/") || rOrNodeCommand().MatchString(command[0]) ||
+	if command = calls.WithoutRunner(command); len(command) == 0 || calls.LanguageOfProgram(command[0]) == calls.Shell || strings.Contains(command[0], "/") || rOrNodeCommand().MatchString(command[0]) ||
 		slices.ContainsFunc(command, linuxPath().MatchString) {
 		return false
 	}

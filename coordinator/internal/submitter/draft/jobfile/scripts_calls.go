@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/yamlfile"
 )
 
 // followCommands lists the calls of the units and of the combine step.
@@ -21,8 +22,11 @@ func (l *scriptLoader) followCommands(isFile func(name string) bool) (list calls
 	}
 	if j.Combine != nil && j.Combine.Native {
 		combine := calls.Follow(calls.Job{Words: j.Combine.Args, Units: 1, Values: func(uint64) []string { return nil }, IsFile: isFile, Read: read})
-		list.Calls, list.Activated = append(list.Calls, combine.Calls...), append(list.Activated, combine.Activated...)
-		list.Doubt = cmp.Or(list.Doubt, combine.Doubt)
+		list.Calls, list.Environments = append(list.Calls, combine.Calls...), append(list.Environments, combine.Environments...)
+		list.StandIns, list.Doubt, list.Refusal = append(list.StandIns, combine.StandIns...), cmp.Or(list.Doubt, combine.Doubt), cmp.Or(list.Refusal, combine.Refusal)
+	}
+	if list.Refusal.Reason != "" {
+		l.Problems = append(l.Problems, yamlfile.Problem{File: l.File, Message: list.Refusal.Reason, Hint: list.Refusal.Hint})
 	}
 	return list
 }
@@ -55,17 +59,10 @@ func (l *scriptLoader) unitCommand() calls.Job {
 	}}
 }
 
-// noteUnfollowed points out the calls whose scripts or packages the units may lack.
+// noteUnfollowed points out the calls whose scripts the units may lack.
 func (l *scriptLoader) noteUnfollowed() {
 	list := l.spec.Followed
-	if len(list.Activated) > 0 && l.spec.environment == nil {
-		l.note("%s", activationNote(list.Activated[0]))
-	}
 	if list.Doubt != "" && l.files.mayLackScripts() {
 		l.note("cannot tell which code %s runs: send its scripts and their modules with inputs: or --input", list.Doubt)
 	}
-}
-
-func activationNote(environment string) string {
-	return "the job activates the environment " + environment + ", whose packages are not sent: list them with packages: or environment:, or with -p"
 }

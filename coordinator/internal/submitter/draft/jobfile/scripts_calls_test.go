@@ -15,8 +15,7 @@ func TestShellScriptsAreFollowed(t *testing.T) {
 		{"command: bash run.sh", "python $GRID_PARAM_name.py", "fit.py helper.py", ""},
 		{"command: date\ncombine: nice sh run.sh", "python -m fit", "fit.py helper.py run.sh", ""},
 		{"command: bash run.sh", ". windows.sh", "windows.sh", "windows.sh has Windows line endings"},
-		{"command: bash run.sh", "conda activate ml", "", "activates the environment ml"},
-		{"command: bash run.sh\npackages: [python]", "conda activate ml", "", ""},
+		{"command: uv run fit.py", "", "fit.py helper.py", ""},
 		{"command: bash run.sh", "python $(cat name)", "", "cannot tell which code `python $(cat name)` in run.sh runs"},
 		{"command: bash run.sh\ninputs: ['*.py', windows.sh]", "python $(cat name)", "", ""},
 	} {

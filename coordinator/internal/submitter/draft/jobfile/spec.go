@@ -20,6 +20,8 @@ type Spec struct {
 
 	// SendFolder is the key send_folder, or nil.
 	SendFolder *bool
+	// EnvironmentFile is the key environment: a file, ActiveEnvironment or "".
+	EnvironmentFile string
 	// Support describes each WebAssembly program.
 	Support map[string]executor.Support
 	// Followed has the programs and scripts that the commands are known to start.
@@ -47,6 +49,8 @@ type Spec struct {
 	entries     map[string]string // see Source.Entry
 	valueFiles  map[string]int64  // the sizes of the files whose rows or lines are the units' values
 	environment *specEnvironment  // nil: no packages
+
+	givenPlatforms []string // the key platforms
 }
 
 // Marks identifies the job among those that deliver into one folder, by its command, its scripts, and the name that its user has chosen.

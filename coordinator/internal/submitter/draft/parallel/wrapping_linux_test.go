@@ -107,22 +107,6 @@ func TestWrappingKeepsModulesAndPackages(t *testing.T) {
 	}
 }
 
-func TestScriptThatActivatesAnotherEnvironment(t *testing.T) {
-	inPinnedProject(t)
-	must(t, os.CopyFS(".", fstest.MapFS{"one/pyvenv.cfg": {}, "one/bin/python3": {Mode: 0o700}, "two/pyvenv.cfg": {}}))
-	active, err := filepath.Abs("one")
-	must(t, err)
-	t.Setenv("PATH", active+"/bin")
-	t.Setenv("CONDA_PREFIX", active)
-	t.Setenv("CONDA_DEFAULT_ENV", "base")
-	for line, want := range map[string]bool{". one/bin/activate": false, ". two/bin/activate": true, "conda activate base": false, "conda activate ml": true} {
-		must(t, os.WriteFile("run.sh", []byte(line+"\npython3 fit.py"), 0o600))
-		if _, warnings := sentBy(t, "bash run.sh ::: 1", Options{}); strings.Contains(warnings, "but gridctl takes its packages from") != want {
-			t.Errorf("%s: %s", line, warnings)
-		}
-	}
-}
-
 func TestFunctionsThatAScriptCalls(t *testing.T) {
 	inPinnedProject(t)
 	must(t, os.WriteFile("run.sh", []byte("outer; sort"), 0o600))

@@ -1,0 +1,155 @@
+package calls
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/standin"
+	"idlegrid/jobs/lazy"
+)
+
+const condaPrograms = "conda mamba micromamba"
+
+// Environment is a command that chooses an installed environment, such as uv run or conda activate.
+type Environment struct {
+	Tool  string // uv, pixi, conda, mamba or micromamba; empty for a venv's activation script
+	IsRun bool   // Tool runs one command, and activates nothing
+	Name  string // the folder of a venv, or the name or folder that Tool is given
+	// Options are the others of uv run or pixi run, as OPTION or OPTION=VALUE, separated by newlines.
+	Options string
+	// Subject is the program or task of pixi run, or the script of uv run if that declares its own dependencies.
+	Subject string
+	Dir     string // the command's working directory; empty if it is unknown, or outside the job's folder
+}
+
+func (e Environment) String() string {
+	if e.IsRun {
+		return e.Tool + " run"
+	}
+	return "the activation of " + e.Name
+}
+
+// useEnvironment records an environment. It keeps Dir if that is set.
+func (r *reader) useEnvironment(e Environment) {
+	if e.Name = r.resolve(e.Name); strings.HasPrefix(e.Name, jobFolder) {
+		e.Dir = "."
+	}
+	e.Name, e.Dir = display(e.Name), cmp.Or(e.Dir, strings.TrimSuffix(r.locate("."), Unknown))
+	if !r.isUsed[e] {
+		r.list.Environments, r.isUsed[e] = append(r.list.Environments, e), true
+	}
+}
+
+func (r *reader) needStandIn(name string) {
+	if !slices.Contains(r.list.StandIns, name) {
+		r.list.StandIns = append(r.list.StandIns, name)
+	}
+}
+
+func (r *reader) refuse(reason, hint string) {
+	if r.file != "" {
+		reason = r.file + ": " + reason
+	}
+	r.list.Refusal = cmp.Or(r.list.Refusal, Refusal{display(reason), hint})
+}
+
+var inlineDependencies = lazy.Regexp(`(?m)^# /// script\r?$`)
+
+// runEnvironmentTool reads a command of uv, pixi or conda, and reports whether a stand-in can run it.
+func (r *reader) runEnvironmentTool(words []string, isShebang bool) bool {
+	tool := programName(strings.TrimPrefix(words[0], "~"))
+	if wrappers[tool].subcommand == "" {
+		return false
+	}
+	program := words[0]
+	words = r.withResolvedOptions(append([]string{tool}, words[1:]...))
+	switch w, rest := unwrap(words), strings.Join(words[1:], " "); {
+	case w.start < len(words):
+		words[w.start] = r.resolve(words[w.start])
+		r.useRunner(Environment{Tool: tool, IsRun: true}, w.options, words[w.start])
+		r.start(WithoutRunner(words), isShebang)
+	case isListed(tool, condaPrograms) && (rest == "activate" || strings.HasPrefix(rest, "activate ")):
+		r.useEnvironment(Environment{Tool: tool, Name: cmp.Or(strings.Join(withoutOptions(words[2:]), " "), "base")})
+	case !onlyPrepares().MatchString(tool + " " + rest):
+		return false
+	}
+	if r.needStandIn(standin.Tools); strings.Contains(program, "/") {
+		r.refuse(program+" exists only on this computer", "write "+tool+" instead")
+	}
+	return true
+}
+
+// onlyPrepares matches the commands that have nothing left to do in a job's packages.
+var onlyPrepares = lazy.Regexp(`^(uv sync|pixi install|(conda|mamba|micromamba) (deactivate|init|info --base|shell\.\w+ hook|shell hook))( |$)`)
+
+func (r *reader) useRunner(e Environment, options []string, subject string) {
+	for _, option := range options {
+		switch name, value, _ := strings.Cut(option, "="); {
+		case !isListed(name, wrappers[e.Tool].values+" "+wrappers[e.Tool].flags):
+			r.refuse("the PCs cannot honour "+e.String()+" "+name, "remove that option, and install any further packages in the project's environment")
+		case e.Tool != "uv" && isListed(name, "-e -n -p --environment --name --prefix"):
+			e.Name = value
+		default:
+			e.Options += display(r.resolve(option)) + "\n"
+		}
+	}
+	if e.Tool == "pixi" && strings.Contains(subject, " ") {
+		r.refuse("the PCs cannot honour pixi run with a quoted command", "remove the quotes, or write pixi run bash -c COMMAND")
+	} else if e.Tool == "pixi" {
+		e.Subject = display(subject)
+	} else if script := r.locate(subject); e.Tool == "uv" && r.isFile(script) && inlineDependencies().MatchString(r.open(script).text) {
+		e.Subject, e.Dir = script, "."
+	}
+	r.useEnvironment(e)
+}
+
+// WithoutRunner returns the command that uv run, pixi run or conda run starts. It returns any other command as it is.
+func WithoutRunner(words []string) []string {
+	if len(words) == 0 || wrappers[programName(words[0])].subcommand == "" {
+		return words
+	}
+	w := unwrap(words)
+	switch command, isUV := words[w.start:], programName(words[0]) == "uv"; {
+	case len(command) == 0:
+		return words
+	case isUV && hasAny(w.options, "-m --module"):
+		return slices.Concat([]string{"python", "-m"}, command)
+	case isUV && (hasAny(w.options, "-s --script") || strings.HasSuffix(command[0], ".py") || command[0] == "-"):
+		return slices.Concat([]string{"python"}, command)
+	default:
+		return command
+	}
+}
+
+// activationScript matches the files that standin/source.sh skips if they are missing.
+var activationScript = lazy.Regexp(`^activate$|/bin/activate$|/etc/profile\.d/(conda|mamba)\.sh$`)
+
+// sourceActivation reads the source command of a venv's activate or of conda's setup, and reports whether it is one.
+func (r *reader) sourceActivation(builtin, name string, args []string) bool {
+	environment, isVenv := strings.CutSuffix(name, "/bin/activate")
+	switch {
+	case !activationScript().MatchString(name), name == "activate" && len(args) == 0:
+		return false
+	case (isVenv || name == "activate") && len(args) > 0: // the older form of conda activate
+		r.useEnvironment(Environment{Tool: "conda", Name: args[0]})
+	case isVenv:
+		r.useEnvironment(Environment{Name: environment})
+	}
+	script := r.locate(name)
+	if name == "activate" { // The shell finds it on PATH.
+		script = ""
+	}
+	if script == "" && r.interpreter != "bash" {
+		r.refuse("the PCs lack "+name+", and only bash can skip it", "run the script with bash, or remove that line")
+	} else if script == "" || script == Unknown {
+		r.needStandIn(standin.Source)
+	}
+	if !r.isFile(script) {
+		script = ""
+	}
+	if isVenv {
+		r.add(Call{Program: builtin, Language: Other, Script: script}) // It only sets variables, but the script would fail without it.
+	}
+	return true
+}

@@ -1,0 +1,24 @@
+# shellcheck shell=bash
+# Makes bash skip the activation scripts that exist only on the submitter's computer. bash reads this file at its start, as BASH_ENV.
+# After that, aliases send every source command through it. A function would make the sourced file's declarations local.
+if [ "${1-}" != --idlegrid-source ]; then
+	shopt -s expand_aliases
+	# shellcheck disable=SC2139 # The path is that of this file.
+	alias {source,.}="builtin source ${BASH_SOURCE[0]} --idlegrid-source \"\$#\" \"\$@\""
+	return
+fi
+
+# The arguments are the mark, the number of the caller's arguments, those arguments, the file, and the file's own arguments.
+idlegrid_file=${*:$2+3:1}
+case $idlegrid_file in
+activate | */bin/activate | */etc/profile.d/conda.sh | */etc/profile.d/mamba.sh) [ -f "$idlegrid_file" ] || return 0 ;;
+esac
+if [ $# -gt $(($2 + 3)) ]; then
+	builtin source "${@:$2+3}"
+else
+	set -- "${@:3:$2}"
+	builtin source "$idlegrid_file"
+	idlegrid_status=$?
+	set -- "$@" # Outside a function, this passes the file's shift on to the caller.
+	return "$idlegrid_status"
+fi
