@@ -65,6 +65,11 @@ func TestScriptGetsThePackagesOfItsVenv(t *testing.T) {
 			t.Errorf("%s printed %q, want %q\n%s", c.script, out.stdout, c.stdout, out.stderr)
 		}
 	}
+	g.put(g.path("project", "array.sh"), "set -e\nsource ../absent/etc/profile.d/conda.sh\nconda deactivate\ntimeout 100 uv run fit.py $1\n")
+	g.put(g.path("tools", "uv"), "#!/bin/sh\necho \"$PWD/.venv/bin/python\"\n") // the answer to uv python find
+	if out := inVenv("deactivate; chmod +x ../tools/uv; PATH=$PWD/../tools:$PATH gridctl parallel" + token + " bash array.sh ::: 4 5"); out.stdout != direct {
+		t.Errorf("a script with wrappers printed %q, want %q\n%s", out.stdout, direct, out.stderr)
+	}
 	if out := inVenv("rm -rf .empty; gridctl parallel --dry-run --input ." + line); strings.Contains(out.stderr, "starts with a dot") {
 		t.Errorf("gridctl warns about its own temporary folder:\n%s", out.stderr)
 	}

@@ -16,4 +16,5 @@
 // warnings words the warnings about results for every caller.
 // releasedir signs and reads agent releases.
 // software decides which of the user's programs go with a job, from the installations that pythonenv, condaenv and rlibrary read.
+// projectenv finds the environment behind uv run or conda activate, and standin replaces those commands on the PCs.
 package submitter

@@ -74,11 +74,11 @@ func (d *Draft) checkEnvironmentIsSent(o *Options) {
 	if d.line != nil {
 		remedy = "list them with -p or --environment"
 	}
-	switch used := d.Spec.Followed.Environments; {
+	switch list := d.Spec.Followed; {
 	case len(request.Platforms) > 0:
 	case d.Spec.EnvironmentFile == jobfile.ActiveEnvironment:
 		o.Notify(notice.OtherProgram.About("python").Newf("no active environment has the job's programs").WithHint("activate one, or start gridctl with uv run or pixi run"))
-	case len(used) > 0:
-		o.Notify(notice.OtherProgram.About("python").Newf("the job uses %s, but has no packages", used[0]).WithHint(remedy))
+	case len(list.Environments)+len(list.StandIns) > 0:
+		o.Notify(notice.OtherProgram.About("python").Newf("the job uses uv, pixi, conda or a venv, but has no packages").WithHint(remedy))
 	}
 }

@@ -131,7 +131,7 @@ func TestJobFileNeverAsksATool(t *testing.T) {
 		{"environment: active\npackages: [numpy]", "", "cannot be active together"},
 		{"environment: pyproject.toml", "old", `^python=3.1[1-9] pyyaml$`},
 		{"environment: pyproject.toml\npackages: [python=3.8]", "", `^python=3.8 pyyaml$`},
-		{"", "", "uses uv run, but has no packages"},
+		{"", "", "but has no packages"},
 	} {
 		t.Run(c.keys, func(t *testing.T) {
 			root := inSrcLayout(t)

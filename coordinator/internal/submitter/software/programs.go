@@ -85,9 +85,9 @@ func PythonOf(programs []string) (python string) {
 }
 
 var (
-	builtins = strings.Fields("echo printf test [ true false pwd kill")
+	builtins = strings.Fields("echo printf test [ true false pwd kill deactivate") // A venv defines the last one.
 	// installers have no use on the PCs, which have no network.
-	installers = strings.Fields("conda mamba micromamba activate deactivate pip pip3 uv")
+	installers = strings.Fields("conda mamba micromamba activate pip pip3 uv")
 	// systemUtilities are packages whose programs Linux PCs have. Most environments contain some, although their users have not asked.
 	systemUtilities = strings.Fields("bash bzip2 coreutils curl findutils gawk gettext gettext-tools grep gzip libiconv make ncurses openssl " +
 		"perl sed tar unzip xz xz-gpl-tools xz-tools zip zstd")

@@ -35,7 +35,7 @@ func TestScripts(t *testing.T) {
 		"conda install x || echo $?":                                                  "conda install is not available on the grid\n127",
 
 		`eval "$(conda shell.bash hook)"; . "$(conda info --base)/etc/profile.d/conda.sh"; conda activate ml; conda deactivate; echo ok`: "ok",
-		"source ~/absent/bin/activate && source activate ml && . own/bin/activate":                                                       "own",
+		"source ~/absent/bin/activate && deactivate && source activate ml && . own/bin/activate":                                         "own",
 		`set -- "a b" c; . ./lib.sh; source ./lib.sh x; echo $kept $#; set --; . ./lib.sh`:                                               "2:a b:./lib.sh\n1:x:./lib.sh\nyes 2\n0::./lib.sh",
 		`f() { . ./lib.sh; echo "$*"; }; set -- a b; f c; . ./shift.sh; echo "$*"; . ./outer.sh x y z; echo "$*"`:                        "1:c:./lib.sh\nc\nb\n3:x:./lib.sh\nb",
 		"set +e; source ./absent.sh 2>/dev/null; echo $?":                                                                                "1",

@@ -11,7 +11,13 @@ fi
 # The arguments are the mark, the number of the caller's arguments, those arguments, the file, and the file's own arguments.
 idlegrid_file=${*:$2+3:1}
 case $idlegrid_file in
-activate | */bin/activate | */etc/profile.d/conda.sh | */etc/profile.d/mamba.sh) [ -f "$idlegrid_file" ] || return 0 ;;
+activate | */bin/activate | */etc/profile.d/conda.sh | */etc/profile.d/mamba.sh)
+	if [ ! -f "$idlegrid_file" ]; then
+		# shellcheck disable=SC2329 # The job's script may call it.
+		deactivate() { :; }
+		return 0
+	fi
+	;;
 esac
 if [ $# -gt $(($2 + 3)) ]; then
 	builtin source "${@:$2+3}"

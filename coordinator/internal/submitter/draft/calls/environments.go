@@ -71,6 +71,8 @@ func (r *reader) runEnvironmentTool(words []string, isShebang bool) bool {
 		r.start(WithoutRunner(words), isShebang)
 	case isListed(tool, condaPrograms) && (rest == "activate" || strings.HasPrefix(rest, "activate ")):
 		r.useEnvironment(Environment{Tool: tool, Name: cmp.Or(strings.Join(withoutOptions(words[2:]), " "), "base")})
+	case len(w.options) > 0 && slices.Contains(words, "run"): // The value of an unknown option hides the subcommand.
+		r.useRunner(Environment{Tool: tool, IsRun: true}, w.options, "")
 	case !onlyPrepares().MatchString(tool + " " + rest):
 		return false
 	}

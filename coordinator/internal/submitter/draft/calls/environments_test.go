@@ -45,7 +45,7 @@ func TestFormsThatThePCsCannotHonour(t *testing.T) {
 	for script, want := range map[string]string{
 		"uv run --with rich a.py":            "run.sh: the PCs cannot honour uv run --with",
 		"uv run --env-file=.env a.py":        "uv run --env-file",
-		"uv --directory=sub run a.py":        "uv run --directory",
+		"uv --directory sub run a.py":        "uv run --directory",
 		"conda run --cwd sub python a.py":    "conda run --cwd",
 		"pixi run 'python a.py | sort'":      "quoted command",
 		"~/.local/bin/uv run a.py":           "~/.local/bin/uv exists only on this computer",
