@@ -63,6 +63,10 @@ type Input struct {
 	CompanionOf string
 }
 
+// EarlierOutput is the CompanionOf of a shared file that the same command has delivered. Such a file is in neither the seeds nor the
+// keys. It needs no feature, because agents use only the seeds.
+const EarlierOutput = "/"
+
 // Stem returns the input's path without its last extension.
 func (in Input) Stem() string { return WithoutExtension(in.Path) }
 

@@ -91,6 +91,17 @@ func (t *Table) Row(unit uint64) []string {
 	return row
 }
 
+// RowFrom is Row, followed by the value of ${unit} unless that counts from 0. The table may be nil.
+func (t *Table) RowFrom(first, unit uint64) (row []string) {
+	if t != nil {
+		row = t.Row(unit)
+	}
+	if first != 0 {
+		row = append(row, strconv.FormatUint(first+unit, 10))
+	}
+	return row
+}
+
 // positions yields the index of each column, and of a unit's value in it.
 func (t *Table) positions(unit uint64) iter.Seq2[int, uint64] {
 	return func(yield func(int, uint64) bool) {

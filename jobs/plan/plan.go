@@ -180,7 +180,7 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 			shared[in.Blob] = true
 		}
 		switch {
-		case in.CompanionOf == "":
+		case in.CompanionOf == "", in.CompanionOf == manifest.EarlierOutput:
 		case in.Role == manifest.RolePerUnit:
 			companions[in.CompanionOf] = append(companions[in.CompanionOf], position)
 		default:

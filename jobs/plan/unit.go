@@ -18,7 +18,7 @@ type Unit struct {
 	Seed   [32]byte
 	Inputs []manifest.Input // its own files, beside the shared ones
 	Stdin  manifest.Input   // zero: the job's standard input
-	// Key is the digest of everything that the unit's result depends on. It is set only if the job reuses results.
+	// Key is the digest of everything that the unit's result depends on, except manifest.EarlierOutput. It is set only if the job reuses results.
 	Key jobs.Digest
 }
 
@@ -44,12 +44,7 @@ func (p *Plan) Columns() (names []string) {
 
 // Values returns a unit's value for each of Columns.
 func (p *Plan) Values(unit uint64) []string {
-	unit = p.position(unit)
-	row := p.table.Row(unit)
-	if first := p.Manifest.First; first != 0 {
-		row = append(row, strconv.FormatUint(first+unit, 10))
-	}
-	return row
+	return p.table.RowFrom(p.Manifest.First, p.position(unit))
 }
 
 // Args returns the expanded arguments of a unit, without resolving its files.

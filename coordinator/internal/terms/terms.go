@@ -115,7 +115,7 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 		switch {
 		case in.Imported && calls.HasScriptExtension(in.Path):
 			imports = append(imports, in.Path)
-		case in.CompanionOf != "" || in.Imported && isCompanion(in, inputs):
+		case in.CompanionOf != "" && in.CompanionOf != manifest.EarlierOutput || in.Imported && isCompanion(in, inputs):
 			companions = append(companions, in.Path)
 		case in.Imported:
 			others = append(others, in.Path)

@@ -1059,7 +1059,7 @@ type Input struct {
 	// Only in an index. Where the file starts in its first part.
 	Offset uint32 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
 	// With INPUT_ROLE_PER_UNIT, the file also goes to each unit that has a file whose path, without its last extension, is this. With
-	// INPUT_ROLE_SHARED, the file changes a unit's key for reuse. Neither affects the seeds. Feature "companions".
+	// INPUT_ROLE_SHARED, the file changes a unit's key for reuse, unless this is "/". Neither affects the seeds. Feature "companions".
 	CompanionOf   string `protobuf:"bytes,8,opt,name=companion_of,json=companionOf,proto3" json:"companion_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -18,7 +18,7 @@ from ._flush import flush
 from ._jobfolder import Changes
 from ._named import NamedMap
 from ._notice import Notice, evidence
-from ._progress import listing
+from ._progress import Progress, listing, open_keyboard
 from ._server import Event, Server
 from ._windows import when_unlocked
 
@@ -29,6 +29,9 @@ _CODE = re.compile(
 # The suffixes of a database's log and its index. A database with the log of another version is damaged.
 _LOG_SUFFIX = re.compile(r"(-wal|\.wal|-journal|-shm)$")
 
+# The number of delivered files that gridctl remembers. It also keeps a request within its size limit.
+MAX_UPDATED = 1000
+
 # Returns the file that a unit got under a name, if any.
 FindInput = Callable[[str], Attachment | None]
 
@@ -36,8 +39,9 @@ FindInput = Callable[[str], Attachment | None]
 class Returned:
     """Delivers the files of an executor's units. Only the scheduler's thread uses it."""
 
-    def __init__(self, server: Server, trusted: bool, replace: bool) -> None:
-        self._server, self._trusted, self._replace = server, trusted, replace
+    def __init__(self, server: Server, progress: Progress, trusted: bool, replace: bool) -> None:
+        self._server, self._progress, self._trusted, self._replace = server, progress, trusted, replace
+        self._may_ask = not replace
         self._delivered_at: dict[str, float] = {}  # on the monotonic clock
         self._kept = Path(".idlegrid", "_kept", f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}")
         self._count = 0
@@ -75,8 +79,12 @@ class Returned:
             return [], found
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace, trusted=self._trusted, now=flush_now,
-                                  scope=function.scope)
+        had = [name for name in sorted(names) if find_input(name)][:MAX_UPDATED]  # _refusal has withheld those that have changed here.
+        collect = functools.partial(self._server.ask, "collect", path=str(changes.files), into=str(project), trusted=self._trusted, now=flush_now,
+                                    scope=function.scope, had=had)
+        answer = collect(replace=self._replace)
+        if self._agrees_to_replace([file["path"] for file in answer["withheld"] if file["replaceable"]]):
+            answer = answer | collect(replace=True)
         refused = {file["path"]: file["reason"] + _remedy_for(file, find_input) for file in answer["withheld"]}
         found += self._withhold(changes.files, project, refused, flush_now)
         if backups := answer.get("backups"):
@@ -89,6 +97,16 @@ class Returned:
                                       "if they append to it, return the data instead; otherwise, write it outside the calls"))
             self._delivered_at[_key_of(project / name)] = time.monotonic()
         return delivered, found
+
+    def _agrees_to_replace(self, clashes: list[str]) -> bool:
+        """Ask on a terminal, once for each executor."""
+        if not clashes or not self._may_ask:
+            return False
+        self._may_ask = False
+        with open_keyboard() as keyboard:
+            question = f"calls would overwrite other contents in {_listed(clashes)}\ncontinue with replace_files=True?"
+            self._replace = keyboard is not None and self._progress.ask(question, keyboard)
+        return self._replace
 
     def _refusal(self, source: Path, project: Path, name: str, submitted: float, find_input: FindInput) -> str:
         """Apply the rules that gridctl cannot know, because they concern Python or other units."""

@@ -70,7 +70,7 @@ class Scheduler:
         self._risks = risks
         self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
-        self._returned = Returned(server, policy.trusted, policy.replace_files)
+        self._returned = Returned(server, progress, policy.trusted, policy.replace_files)
         self._timing, self._sleep = TimingNotes(progress), SleepNotes(progress.note, policy.max_units is not None)
         self.feeders = Feeders()
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()

@@ -34,6 +34,7 @@ func TestHintsHelp(t *testing.T) {
 		{"collect refuses to overwrite", hintForCollect},
 		{"parallel refuses to overwrite", hintForParallel},
 		{"folder of another job", hintForTakenFolder},
+		{"replacing another job", hintToReplaceTakenFolder},
 		{"failed combine step", hintForCombine},
 		{"verify again", hintToVerifyAgain},
 		{"use unverified results", hintToSkipVerification},
@@ -210,6 +211,15 @@ func hintForParallel(d *desk) {
 	d.must(checkFile(os.DirFS("."), "r1002.txt", "the user's"))
 	d.follow(r, "to overwrite the existing files")
 	d.must(errors.Join(checkFile(os.DirFS("."), "r1002.txt", "value 1\n"), checkFile(os.DirFS("."), "r1004.txt", "value 1\n")))
+}
+
+func hintToReplaceTakenFolder(d *desk) {
+	d.writeJob(6)
+	d.expect(exitDone, "gridctl submit job.yaml --wait -d out")
+	d.setInput(firstInput, 2)
+	d.expect(exitDone, "gridctl submit job.yaml")
+	d.follow(d.expect(exitError, "gridctl results study --wait"+allExports), "or replace those")
+	d.must(errors.Join(d.checkFolder("out"), d.checkTable("t.csv"), d.checkCollected("files")))
 }
 
 func hintForTakenFolder(d *desk) {

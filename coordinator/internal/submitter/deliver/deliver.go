@@ -54,6 +54,8 @@ type Hooks struct {
 	OnChecks func(progress.Poll)
 	// Combine runs the job's combine step. It is nil if there is none, or if the caller wants none.
 	Combine Combiner
+	// AskToReplace asks whether complete results may overwrite the files that a text describes.
+	AskToReplace func(clashes string) (bool, error)
 	// Backups saves the user's files before they are replaced. By default, it reports their folder to Notify.
 	Backups *undo.Backups
 	// Written remembers which files gridctl has written. The zero value remembers none.
@@ -94,6 +96,7 @@ type Report struct {
 	// Replaced is set if the results have replaced those of another job.
 	Replaced bool
 
+	Parameters   results.Parameters // nil if they are unavailable
 	Notices      results.Notices
 	Notes        []notice.Notice   // about the units, without their risks
 	FailureTail  []byte            // the end of the standard error of the first failed unit
@@ -249,6 +252,7 @@ func (d *delivery) withoutFolder(ctx context.Context) (err error) {
 		return err
 	}
 	d.Notices = spool.Notices(d.Rows)
+	d.Parameters, _ = sink.Parameters() // A table reports that error.
 	if err := d.reviewUnits(ctx); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,7 +20,9 @@ import (
 	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
+	"idlegrid/jobs/plan"
 )
 
 // Exported describes the exports of a delivery.
@@ -93,19 +96,47 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	if d.needsSync() {
 		options.Flush = d.hooks.Flush.Files
 	}
-	options.Outputs = map[string]jobs.Digest{}
+	options.Outputs = map[string]provenance.Output{}
+	d.trackOutputs(&options)
 	collected, err := userfolder.Collect(folder, o.Collect, options)
+	if clashes := collected.Clashes(); err == nil && clashes != "" && d.Complete() && d.hooks.AskToReplace != nil {
+		if options.Replace, err = d.hooks.AskToReplace(clashes); options.Replace {
+			options.Protection = results.Protection{}
+			collected, err = userfolder.Collect(folder, o.Collect, options)
+		}
+	}
 	d.Collected = &collected
 	d.recordOutputs(o.Collect, options.Outputs)
 	return err
 }
 
-// recordOutputs only saves a question about a later job, so the delivery does not depend on it.
-func (d *delivery) recordOutputs(dir string, contents map[string]jobs.Digest) {
+// trackOutputs sets the options by which a collection recognises the script's earlier outputs, and by which the next one will.
+func (d *delivery) trackOutputs(o *userfolder.Options) {
+	if d.reviewer == nil || d.Parameters == nil { // All existing files then count as the user's.
+		return
+	}
+	review, delivered := d.reviewer.review, d.hooks.Written.Outputs(d.options.Collect)
+	o.WriterOf = func(unit uint64) string { return provenance.WriterOf(review.Command, unit, d.Parameters.Values(unit)) }
+	p, hasPlan := d.Parameters.(*plan.Plan)
+	if !hasPlan || d.options.awaitsVerification(d.description) && d.Verification == nil {
+		return
+	}
+	o.MayUpdate = func(unit uint64, name string, content jobs.Digest) bool {
+		if last := delivered.Of(name); last.Content != content || last.Scope != review.Scope && last.Writer != o.WriterOf(unit) {
+			return false
+		}
+		u, err := p.Unit(unit) // A unit that has run is valid.
+		isFile := func(in manifest.Input) bool { return in.Path == name && in.Blob.Digest == content }
+		return err == nil && slices.ContainsFunc(append(p.Shared(), u.Inputs...), isFile)
+	}
+}
+
+// recordOutputs only spares a later job a question or a flag, so the delivery does not depend on it.
+func (d *delivery) recordOutputs(dir string, outputs map[string]provenance.Output) {
 	if d.reviewer == nil {
 		return
 	}
-	if err := d.hooks.Written.RecordOutputs(dir, contents, d.reviewer.review.Scope, d.reviewer.review.Marks...); err != nil && d.hooks.Notify != nil {
+	if err := d.hooks.Written.RecordOutputs(dir, outputs, d.reviewer.review.Scope, d.reviewer.review.Marks...); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))
 	}
 }
@@ -206,7 +237,7 @@ func (d *delivery) writeTable(spool *table.Spool, p results.Parameters, create t
 		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
 			d.hooks.Notify(notice.Warningf("the next command that writes %s will need --replace: %v", o.Table, err))
 		}
-		d.recordOutputs(filepath.Dir(o.Table), map[string]jobs.Digest{filepath.Base(o.Table): content})
+		d.recordOutputs(filepath.Dir(o.Table), map[string]provenance.Output{filepath.Base(o.Table): {Content: content}})
 	}
 	var changes table.Changes
 	if o.Rows {

@@ -161,7 +161,7 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 	if err := o.checkTable(d, at); err != nil {
 		return Steps{}, err
 	}
-	unverified := d.Verifies && d.Own && !d.Sealed && !o.SkipVerify
+	unverified := o.awaitsVerification(d)
 	replaces := o.Replace || at.TableExists && !at.hasTableOf(d)
 	if unverified && replaces && !d.Live {
 		return Steps{}, ErrUnverifiable
@@ -182,6 +182,10 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 		s.Collect.Until = collect.Finished
 	}
 	return s, nil
+}
+
+func (o *Options) awaitsVerification(d Description) bool {
+	return d.Verifies && d.Own && !d.Sealed && !o.SkipVerify
 }
 
 // mayReplaceWithIncomplete reports whether results that are not complete may be written to the table. Such results are

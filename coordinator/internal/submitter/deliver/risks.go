@@ -52,6 +52,7 @@ func (d *delivery) explainWithheld(folder *results.Folder) error {
 
 // reviewFolder is reviewUnits for a results folder.
 func (d *delivery) reviewFolder(ctx context.Context, folder *results.Folder) (err error) {
+	d.Parameters, _ = folder.Parameters() // The download has reported that error.
 	if d.Notices, err = folder.Notices(); err != nil {
 		return err
 	}

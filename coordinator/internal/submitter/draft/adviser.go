@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -68,12 +69,20 @@ const (
 // Adviser describes the files and variables that a job's units lack, and how to send them. It gives each remedy once.
 type Adviser struct {
 	*Form
-	// Group is that of a confidential job, and Offered that of unsent.Review. Both are optional.
-	Group   string
-	Offered []string
+	// Group is that of a confidential job, File the path of its job.yaml, and Offered that of unsent.Review. All are optional.
+	Group, File string
+	Offered     []string
 
 	advised  []unsent.Missing // the missing things whose remedy has been printed
 	untested []unsent.Missing // see Consider
+}
+
+// FileName returns the name of the job's file for a hint.
+func (a *Adviser) FileName() string { return cmp.Or(a.File, "job.yaml") }
+
+// WithFileName puts that name into a hint about a change of job.yaml.
+func (a *Adviser) WithFileName(hint string) string {
+	return strings.NewReplacer(" to job.yaml", " to "+a.FileName(), " in job.yaml", " in "+a.FileName()).Replace(hint)
 }
 
 // RisksOf returns a risk for each missing thing that is not accepted, with one hint for all. phrase starts their texts.

@@ -17,6 +17,8 @@ type Draft struct {
 	Review *unsent.Review
 	// Adviser has the job's form, and reports to Options.Notify.
 	Adviser *Adviser
+	// UnkeyedOutputs has the paths of the inputs with manifest.EarlierOutput, by the unit that has written them.
+	UnkeyedOutputs map[uint64][]string
 
 	name     string      // of the job.yaml in problems
 	line     *Line       // nil for a job.yaml

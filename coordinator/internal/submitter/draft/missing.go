@@ -76,7 +76,8 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 		reviewCombine(s, review, &j)
 	}
 	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
-	d.Review = review
+	d.Review, review.Command = review, d.commandLine()
+	d.markEarlierOutputs()
 	return unsent.Find(j, unsent.CurrentEnvironment()), nil
 }
 

@@ -127,6 +127,7 @@ func (d *Draft) read(source Source) (*jobfile.Document, error) {
 		return jobfile.Read(source.Stdin, d.name, ".")
 	}
 	d.name, d.packages.LockFile = source.Path, strings.TrimSuffix(source.Path, filepath.Ext(source.Path))+".lock"
+	d.Adviser.File = source.Path
 	return jobfile.ReadFile(source.Path)
 }
 

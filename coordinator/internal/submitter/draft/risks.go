@@ -11,7 +11,7 @@ import (
 // holdRisks returns a notify that keeps the risks for checkRisks, and passes the other notices on.
 func (d *Draft) holdRisks(notify func(notice.Notice)) func(notice.Notice) {
 	return func(n notice.Notice) {
-		if n.Kind == notice.Risk {
+		if n.Hint = d.Adviser.WithFileName(n.Hint); n.Kind == notice.Risk {
 			d.risks = append(d.risks, n)
 		} else if n.Text != "" {
 			notify(n)

@@ -59,7 +59,7 @@ func Select(ctx context.Context, client *gridclient.Client, build *upload.Build,
 
 // ProjectOf returns the value of SelectOptions.Project for a draft and its build.
 func ProjectOf(d *draft.Draft, build *upload.Build) *reuse.Project {
-	return &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: provenance.UserStore(), NamedFolders: d.NamedFolders()}
+	return &reuse.Project{Dir: d.Spec.Dir, Build: build, Written: provenance.UserStore(), NamedFolders: d.NamedFolders(), UnkeyedOutputs: d.UnkeyedOutputs}
 }
 
 // CheckCurrent refuses a job that was opened by its name, if the user's last submission of that name reused all its results and so

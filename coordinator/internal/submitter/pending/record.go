@@ -36,6 +36,7 @@ type Record struct {
 	Line        string `json:"line"`        // the start of the command line, for display
 	Fingerprint string `json:"fingerprint"` // equal for the same command line with the same values
 	Folder      Folder `json:"folder"`
+	Results     string `json:"results,omitempty"` // the absolute path of the results folder
 	// Temporary lists the folders in Folder that are deleted with the record.
 	Temporary []string `json:"temporary,omitempty"`
 }

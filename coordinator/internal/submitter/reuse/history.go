@@ -52,6 +52,7 @@ func describeRun(p *plan.Plan) *run {
 			sum++
 		}
 		switch {
+		case in.CompanionOf == manifest.EarlierOutput:
 		case in.Role == manifest.RoleShared:
 			r.Shared[in.Path] = sum
 		case in.Role == manifest.RolePerUnit:

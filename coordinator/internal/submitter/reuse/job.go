@@ -39,7 +39,8 @@ type Job struct {
 	store      Store
 	distrusted pcSet
 	notify     func(notice.Notice)
-	reused     []jobs.Digest // by unit, the digest of its saved outcome; zero if it runs
+	reused     []jobs.Digest       // by unit, the digest of its saved outcome; zero if it runs
+	unkeyed    map[uint64][]string // see Project.UnkeyedOutputs
 	selected   time.Time
 	warnOnce   sync.Once
 }
@@ -67,7 +68,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 	if err != nil {
 		return nil, err
 	}
-	reused := make([]jobs.Digest, p.Manifest.Units)
+	reused, earlier := make([]jobs.Digest, p.Manifest.Units), earlierOutputsOf(p)
 	first := make(map[jobs.Digest]int, len(reused))
 	var warnOfTwins sync.Once
 	for n := range reused {
@@ -88,7 +89,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		if err != nil {
 			return nil, err
 		}
-		if reused[n], err = s.claim(p.Manifest, keys, distrusted, now, o); err != nil {
+		if reused[n], err = s.claim(p.Manifest, keys, earlier, distrusted, now, o); err != nil {
 			return nil, err
 		}
 	}
@@ -96,6 +97,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		s.finishSelection(p.Manifest, compared, now, o.Notify)
 	}
 	j := s.newJob(p, reused, distrusted, now, o.Notify)
+	j.unkeyed = cmp.Or(o.Project, &Project{}).UnkeyedOutputs
 	if len(j.Missing) > 0 {
 		j.Changes = compared.changes(j.Reused() > 0)
 	}
@@ -116,7 +118,7 @@ func (s Store) finishSelection(m *manifest.Manifest, c comparison, now time.Time
 
 // claim returns the digest of the saved result that a unit of job m can reuse, or zero, and marks the result as used. keys is
 // the result of keysToTry.
-func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, distrusted pcSet, now time.Time, o Options) (_ jobs.Digest, err error) {
+func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, earlier earlierOutputs, distrusted pcSet, now time.Time, o Options) (_ jobs.Digest, err error) {
 	if o.Fresh && o.DryRun {
 		return jobs.Digest{}, nil
 	} else if o.Fresh {
@@ -127,9 +129,11 @@ func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, distrusted pcSet,
 	}
 	key := s.firstKnown(keys)
 	var suitable bool
-	digest, err := s.load(key, func(t trailer) bool { return !distrusted.computed(t) && s.mayReuse(m, t, o) }, func(r *results.Result) error {
-		suitable = !m.IsNative() || slices.Contains(m.Platforms, jobs.PlatformOf(r.Platform))
-		return nil
+	digest, err := s.load(key, func(t trailer) bool { return !distrusted.computed(t) && s.mayReuse(m, t, o) }, func(r *results.Result) (err error) {
+		if !m.IsNative() || slices.Contains(m.Platforms, jobs.PlatformOf(r.Platform)) {
+			suitable, err = earlier.agreeWith(r)
+		}
+		return err
 	})
 	if err != nil || !suitable {
 		return jobs.Digest{}, err
@@ -192,10 +196,10 @@ func (j *Job) Subset(whole *upload.Build) (*upload.Build, error) {
 	return whole.Subset(j.Missing, needed)
 }
 
-// Save keeps the result of a unit that ran, if it succeeded. A failure to save costs only a later rerun, so it is a warning.
+// Save keeps the result of a unit that ran, if it succeeded and skipped no work. A failure to save costs only a later rerun, so it is a warning.
 // resumedFrom lists the other PCs from whose checkpoints it resumed.
 func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
-	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() {
+	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() || j.mayHaveSkipped(n, r) {
 		return
 	}
 	unit, err := j.Plan.Unit(n)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +27,8 @@ type Project struct {
 	// NamedFolders are those that the user has listed in the job. A new one always makes the units run again.
 	NamedFolders []string
 	Written      provenance.Store
+	// UnkeyedOutputs has the paths of the inputs with manifest.EarlierOutput, by the unit that has written them.
+	UnkeyedOutputs map[uint64][]string
 }
 
 // layout is the list of folders that a job's units got. It is part of their keys, because every agent derives the seeds from it. A
@@ -69,6 +72,9 @@ func (p *Project) folderChanges(now, before layout) (changes []string) {
 		if !isDelivered || slices.Contains(p.NamedFolders, name) {
 			changes = append(changes, "the folder "+name+" (new)")
 		}
+	}
+	for _, names := range p.UnkeyedOutputs { // A layout omits the folders that have files.
+		maps.Copy(exists, folders.ParentsOf(slices.Values(names)))
 	}
 	for _, name := range before.Folders {
 		if !exists[name] && !slices.Contains(before.Results, name) {

@@ -24,6 +24,7 @@ type submission struct {
 	Manifest []byte
 	Blobs    map[jobs.Digest][]byte // the input list and the unit table
 	Reused   []jobs.Digest
+	Unkeyed  map[uint64][]string // see Project.UnkeyedOutputs
 	Selected time.Time
 }
 
@@ -31,7 +32,7 @@ func (s Store) jobsDir() string { return filepath.Join(s.Dir, "jobs") }
 
 // Record remembers on disk that the job id runs the missing units of whole, the build of j.Plan. Call it before submitting.
 func (j *Job) Record(id jobs.JobID, whole *upload.Build) (err error) {
-	record := submission{Manifest: whole.Payload, Blobs: map[jobs.Digest][]byte{}, Reused: j.reused, Selected: j.selected}
+	record := submission{Manifest: whole.Payload, Blobs: map[jobs.Digest][]byte{}, Reused: j.reused, Unkeyed: j.unkeyed, Selected: j.selected}
 	if _, err := plan.Open(whole.Manifest, func(b jobs.Blob) (_ []byte, err error) {
 		record.Blobs[b.Digest], err = whole.ReadBlob(b)
 		return record.Blobs[b.Digest], err
@@ -96,7 +97,9 @@ func (s Store) decodeSubmission(data []byte, distrusted pcSet, notify func(notic
 	if err != nil {
 		return nil, err
 	}
-	return s.newJob(p, record.Reused, distrusted, record.Selected, notify), nil
+	j := s.newJob(p, record.Reused, distrusted, record.Selected, notify)
+	j.unkeyed = record.Unkeyed
+	return j, nil
 }
 
 func (s Store) outdatedMark(id jobs.JobID) string {

@@ -3,7 +3,9 @@ package serve
 import (
 	"errors"
 	"os"
+	"slices"
 
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/results/userfolder"
 	"idlegrid/jobs"
 )
@@ -14,7 +16,11 @@ func (h *handle) collect(start header) (collectEvent, error) {
 		return collectEvent{}, err
 	}
 	_, savedBefore := h.server.backups.Saved()
-	o := userfolder.Options{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]jobs.Digest{}}
+	o := userfolder.Options{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]provenance.Output{}}
+	place, recorded := outputPlace{h.Into, h.Scope}, provenance.UserStore().Outputs(h.Into)
+	o.MayUpdate = func(_ uint64, name string, content jobs.Digest) bool {
+		return slices.Contains(h.Had, name) && h.server.hasDelivered(place, recorded, name, content)
+	}
 	collected, err := userfolder.CollectTree(h.Path, h.Into, scratch, &h.server.backups, o)
 	e := collectEvent{header: start, Withheld: make([]withheldFile, len(collected.Withheld))}
 	if dir, saved := h.server.backups.Saved(); saved > savedBefore {
@@ -23,6 +29,6 @@ func (h *handle) collect(start header) (collectEvent, error) {
 	for i, file := range collected.Withheld {
 		e.Withheld[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
 	}
-	h.server.rememberOutputs(outputPlace{h.Into, h.Scope}, o.Outputs)
+	h.server.rememberOutputs(place, o.Outputs)
 	return e, errors.Join(err, os.RemoveAll(scratch))
 }

@@ -90,7 +90,7 @@ type outputPlace struct{ dir, scope string }
 
 // rememberOutputs keeps the files that a request collect has delivered. They are recorded once, at exit, because a client may collect
 // thousands of times.
-func (s *server) rememberOutputs(place outputPlace, contents map[string]jobs.Digest) {
+func (s *server) rememberOutputs(place outputPlace, contents map[string]provenance.Output) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if known := s.outputs[place]; known == nil {
@@ -98,6 +98,14 @@ func (s *server) rememberOutputs(place outputPlace, contents map[string]jobs.Dig
 	} else if len(known) < provenance.MaxRecordedOutputs {
 		maps.Copy(known, contents)
 	}
+}
+
+// hasDelivered reports whether this server or an earlier command has delivered a file with this content, for the same scope.
+func (s *server) hasDelivered(place outputPlace, recorded *provenance.Deliveries, name string, content jobs.Digest) bool {
+	last := recorded.Of(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outputs[place][name].Content == content || last.Content == content && last.Scope == place.scope
 }
 
 // recordOutputs may be called only when all handles have ended.

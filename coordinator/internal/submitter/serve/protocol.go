@@ -65,6 +65,7 @@ type request struct {
 	Trusted      bool     `json:"trusted"`
 	Now          bool     `json:"now"`
 	Scope        string   `json:"scope"`
+	Had          []string `json:"had"`
 }
 
 // fileRequests returns the requests about the user's files. The last release's Python package sends only those that hello lists.

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/flush"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
@@ -70,7 +71,7 @@ type server struct {
 
 	mu      sync.Mutex // guards the fields below, and handle.closing
 	handles map[string]*handle
-	outputs map[outputPlace]map[string]jobs.Digest // see rememberOutputs
+	outputs map[outputPlace]map[string]provenance.Output // see rememberOutputs
 	exiting bool
 }
 
@@ -79,7 +80,7 @@ type server struct {
 func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		out: newOutput(o.Out), warn: o.Warn, answers: o.Answers, checkPool: make(chan struct{}, 1),
-		handles: map[string]*handle{}, outputs: map[outputPlace]map[string]jobs.Digest{},
+		handles: map[string]*handle{}, outputs: map[outputPlace]map[string]provenance.Output{},
 	}
 	s.unflushed.Method = o.Flush
 	defer s.out.close()

@@ -129,6 +129,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 		}
 	}
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.Combiner, provenance.UserStore()
+	hooks.AskToReplace = func(clashes string) (bool, error) { return d.Options.askToReplace(ctx, d.con, clashes) }
 	if hooks.Adviser = d.Adviser; d.Draft != nil {
 		hooks.Review = d.Draft.Review
 	}
@@ -186,7 +187,12 @@ func (d *delivery) explainFill(err error) error {
 	case errors.As(err, &collect.FolderError{}):
 		elsewhere := d.Options
 		elsewhere.Dir = "FOLDER"
-		return jobs.WithHint(err, "get the results into another folder: %s", elsewhere.FetchCommand(d.job))
+		hint := "get the results into another folder: " + elsewhere.FetchCommand(d.job)
+		if replacing := d.Options; d.job.PartialError() == nil && !results.Holds(d.Dir, d.job.Label().ID) && results.Replaceable(d.Dir) == nil {
+			replacing.Replace = true
+			hint += "\nor replace those in " + d.Dir + ": " + replacing.FetchCommand(d.job)
+		}
+		return jobs.WithHint(err, "%s", hint)
 	case jobs.KindOf(err) == jobs.Invalid, progress.IsRefusal(err), errors.Is(err, progress.ErrKeepersOff): // The same command would fail again.
 		return err
 	case d.isHeld() && !d.waiting.Stranded:
@@ -205,7 +211,7 @@ func (d *delivery) afterRelease(command string) string {
 // the job.
 func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	for _, n := range d.Notes {
-		d.con.Notify(n)
+		d.con.Notify(n.WithHint(d.Adviser.WithFileName(n.Hint)))
 	}
 	if d.FailuresWithoutOutput > 0 {
 		d.con.Warnf("the output of %s could not be fetched", program.Count(d.FailuresWithoutOutput, "failed unit"))
@@ -273,7 +279,7 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.Options.Combine == "" && ctx.Err() == nil:
 		d.con.Infof("to run a corrected combine step on these results: gridctl results %s%s%s",
-			d.job.ID().Short(), d.Options.folderArguments(d.job), d.Options.combineArguments("job.yaml"))
+			d.job.ID().Short(), d.Options.folderArguments(d.job), d.Options.combineArguments(d.Adviser.FileName()))
 	case err != nil:
 	case d.Combined != nil:
 		for _, file := range d.Combined.Files[:min(len(d.Combined.Files), console.MaxListed)] {

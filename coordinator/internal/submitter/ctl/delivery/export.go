@@ -117,7 +117,7 @@ func (d *delivery) explainExport(err error) error {
 	case d.job == nil:
 		return jobs.WithHint(err, "pass --replace %s", purpose)
 	}
-	return jobs.WithHint(err, "%s: %s", purpose, replacing.FetchCommand(d.job))
+	return jobs.WithHint(err, "pass --replace, or use these results %s: %s", purpose, replacing.FetchCommand(d.job))
 }
 
 func (d *delivery) printFollowed(unit uint64, p results.Parameters, r *results.Result) error {

@@ -35,6 +35,8 @@ type Options struct {
 	FollowJSON bool // --follow has -o json
 	// Origin is the folder to which the paths are relative, if the user's shell is in another one, as it can be for resume.
 	Origin string
+
+	hasAsked bool // see askToReplace
 }
 
 // AddFlags adds the flags that submit, results and retry share.

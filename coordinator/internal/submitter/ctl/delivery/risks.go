@@ -15,6 +15,9 @@ func (d *delivery) explainRisks(err, incomplete error) error {
 	if !isRisk {
 		return err
 	}
+	for i := range withheld.Risks {
+		withheld.Risks[i].Hint = d.Adviser.WithFileName(withheld.Risks[i].Hint)
+	}
 	accepting, further := d.Options, risk.Accepted{Names: risk.Overrides(withheld.Risks)}
 	accepting.AcceptRisks = slices.Concat(accepting.AcceptRisks, further.Names)
 	var override string

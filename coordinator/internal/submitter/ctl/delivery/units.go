@@ -32,8 +32,8 @@ type tally struct {
 func (t tally) accepted() int { return t.units - t.failed - t.open }
 
 // listMissing counts and groups the units that are not accepted.
-func listMissing(rows *results.Rows) tally {
-	t := tally{units: int(rows.Len())}
+func listMissing(rows *results.Rows, p results.Parameters) tally {
+	t := tally{units: int(rows.Len()), failures: unitGroups{parameters: p}}
 	for row := range rows.All() {
 		if row.Status == ledger.Accepted {
 			continue
@@ -85,7 +85,7 @@ func (d *delivery) showUnits(ctx context.Context) error {
 	case d.Replaced && d.job == nil:
 		d.con.Infof("the job has changed: its old results in %s are replaced", d.Dir)
 	}
-	switch t := listMissing(d.Rows); {
+	switch t := listMissing(d.Rows, d.Parameters); {
 	case t.failed == t.units && len(t.failures.listed) == 1 && (d.Options.Temporary || d.job != nil && d.job.Ended() == ""):
 		return cmdline.Incomplete(jobs.Errorf(jobs.Internal, "%d of %s failed (%s)%s", t.failed, program.Count(t.units, "unit"), console.Brief(t.failures.listed[0].reason), place))
 	case t.accepted()+t.unwritten == 0 && t.failed > 0 && d.Options.Temporary && d.isHeld():
@@ -155,7 +155,7 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 // unitGroup is the units that are missing for the same reason.
 type unitGroup struct {
 	status, reason string
-	first          []string // at most console.MaxListed numbers
+	first          []string // at most console.MaxListed units
 	units          int
 }
 
@@ -169,8 +169,9 @@ func (g unitGroup) String() string {
 
 // unitGroups keeps the first console.MaxListed groups, and counts the units of the others.
 type unitGroups struct {
-	listed   []unitGroup
-	unlisted int
+	listed     []unitGroup
+	unlisted   int
+	parameters results.Parameters // optional
 }
 
 func (all *unitGroups) add(unit uint64, status, reason string) {
@@ -184,7 +185,11 @@ func (all *unitGroups) add(unit uint64, status, reason string) {
 	}
 	g := &all.listed[i]
 	if g.units++; g.units <= console.MaxListed {
-		g.first = append(g.first, fmt.Sprint(unit))
+		name := fmt.Sprint(unit)
+		if p := all.parameters; p != nil && len(p.Columns()) > 0 {
+			name += " (" + results.DescribeParameters(p, unit) + ")"
+		}
+		g.first = append(g.first, name)
 	}
 }
 
@@ -219,7 +224,7 @@ func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
 	if quiet == 0 {
 		return false
 	}
-	d.con.Hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + d.Adviser.AcceptExitCode1)
+	d.con.Hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + d.Adviser.WithFileName(d.Adviser.AcceptExitCode1))
 	return others == 0
 }
 

@@ -253,7 +253,7 @@ func firstFailure(ctx context.Context, j *job.Job) []string {
 	if !u.Failure.Failed() {
 		return nil
 	}
-	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", i, j.ID().Short(), console.Brief(u.Failure.String()))}
+	lines := []string{fmt.Sprintf("first failure: %s of job %s: %s", timing.UnitName(i, UnitValues(ctx, j)), j.ID().Short(), console.Brief(u.Failure.String()))}
 	if u.Status == ledger.Open {
 		lines[0] += " (it will run again)"
 	}

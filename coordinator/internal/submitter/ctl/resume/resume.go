@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -221,11 +222,12 @@ func NewInvocation(args []string, values string) Invocation {
 func Record(con *console.Console, login *logins.Login, command Invocation, id jobs.JobID, m *manifest.Manifest, o *delivery.Options, jobFolder string) (claim *pending.Claim) {
 	store, storeErr := login.PendingStore()
 	folder, folderErr := pending.CurrentFolder()
-	err := errors.Join(storeErr, folderErr)
+	results, resultsErr := filepath.Abs(o.Dir)
+	err := errors.Join(storeErr, folderErr, resultsErr)
 	if err == nil {
 		claim, err = store.Create(pending.Record{
 			Job: id, Name: m.Name, Started: time.Now(), Expires: m.Expires,
-			Line: command.line, Fingerprint: command.fingerprint, Folder: folder, Temporary: command.Temporary,
+			Line: command.line, Fingerprint: command.fingerprint, Folder: folder, Results: results, Temporary: command.Temporary,
 		}, pending.Details{
 			Options: o.Options, OutputFormat: con.Format, Redirected: !console.IsTerminal(con.Stdout), JobFolder: jobFolder, Allow: o.Allow, Parallel: command.Parallel,
 		})

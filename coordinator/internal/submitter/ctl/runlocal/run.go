@@ -92,6 +92,8 @@ func Run(ctx context.Context, con *console.Console, login *logins.Login, o Optio
 	}
 	if err := o.check(loaded.Build.Manifest); err != nil {
 		return err
+	} else if err := o.Results.CheckClashes(ctx, con, loaded.Draft, false); err != nil {
+		return err
 	}
 	j, err := newLocalJob(ctx, loaded)
 	if err != nil {
@@ -129,7 +131,7 @@ func (o *Options) check(m *manifest.Manifest) error {
 	if o.Results.Dir == "" && !o.oneUnit {
 		o.Results.Dir = deliver.DefaultDir(m)
 	}
-	return cmp.Or(o.Results.Check(), m.Supported())
+	return m.Supported()
 }
 
 // openResults opens the folder into which one unit is run.

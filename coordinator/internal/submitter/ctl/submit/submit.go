@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/waiting"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
-	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
 	"idlegrid/jobs/manifest"
@@ -91,7 +91,7 @@ func NewSubmitCommand(con *console.Console, login *logins.Login, commandLine []s
 
 // runSubmit submits a job, and delivers its results if the options ask for that.
 func runSubmit(ctx context.Context, con *console.Console, login *logins.Login, invocation resume.Invocation, o submitOptions) error {
-	if err := o.results.Check(); err != nil {
+	if err := cmp.Or(cmdline.CheckTimeout(o.results.Timeout), o.results.Options.Check()); err != nil {
 		return err
 	}
 	s := &submission{con: con, login: login, submitOptions: o, invocation: invocation}
@@ -105,11 +105,29 @@ func (s *submission) run(ctx context.Context) error {
 		return err
 	}
 	if s.results.Dir = cmp.Or(s.results.Dir, deliver.DefaultDir(&loaded.Spec.Job)); s.results.Wait { // Better now than when all of it was computed.
-		if err := deliver.CheckDestination(s.results.Options, provenance.UserStore(), true); err != nil {
+		if err := s.checkRunning(); err != nil {
+			return err
+		} else if err := s.results.CheckClashes(ctx, s.con, loaded, true); err != nil {
 			return err
 		}
 	}
 	return s.login.WithGrid(ctx, func(g *gridclient.Client) error { return s.submitDraft(ctx, g, loaded) })
+}
+
+// checkRunning refuses a results folder for which another command waits. That folder is empty until its first unit ends.
+func (s *submission) checkRunning() error {
+	store, err := s.login.PendingStore()
+	if err != nil || s.results.Replace {
+		return nil //nolint:nilerr // The submission reports a missing login.
+	}
+	listing, _ := store.List() // resume.Offer has reported the records that cannot be read.
+	for _, r := range listing.Running {
+		if dir, err := filepath.Abs(s.results.Dir); err == nil && dir == r.Results {
+			return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s will get the results of job %s, for which another gridctl waits", s.results.Dir, r.Job.Short()),
+				"choose another folder with -d")
+		}
+	}
+	return nil
 }
 
 func (s *submission) submitDraft(ctx context.Context, g *gridclient.Client, d *draft.Draft) error {

@@ -100,7 +100,7 @@ func (d *desk) expectRefusal(user *person, questions int, text string) {
 func (d *desk) deliver(scope, name string) {
 	d.Helper()
 	put(d, ".", map[string]string{name: "result"})
-	if err := provenance.UserStore().RecordOutputs(".", map[string]jobs.Digest{name: jobs.DigestOf([]byte("result"))}, scope); err != nil {
+	if err := provenance.UserStore().RecordOutputs(".", map[string]provenance.Output{name: {Content: jobs.DigestOf([]byte("result"))}}, scope); err != nil {
 		d.Fatal(err)
 	}
 }

@@ -29,6 +29,8 @@ type Review struct {
 	// Offered has the files that the job would get with its whole folder. Scope is that of provenance.Delivery.
 	Offered []string
 	Scope   string
+	// Command is a checksum of the job's command line without the units' values; see provenance.WriterOf.
+	Command string
 	// Mentioned has the results of Find that may be outputs, until a result shows that they are.
 	Mentioned []Missing
 

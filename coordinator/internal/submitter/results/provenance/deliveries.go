@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
-	"idlegrid/jobs"
 )
 
 const foldersEntry = "folders"
@@ -22,8 +21,8 @@ type Delivery struct {
 	Time   time.Time
 	Marks  []string // of the job; see userfolder.Options
 	// Only a file has these. Scope identifies the job's script, grid and group.
-	Content jobs.Digest `json:",omitzero"`
-	Scope   string      `json:",omitzero"`
+	Output
+	Scope string `json:",omitzero"`
 }
 
 // For returns the effect as a job with some marks sees it. A folder that another job has created is like one of the user's.

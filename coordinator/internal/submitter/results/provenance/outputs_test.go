@@ -10,11 +10,11 @@ import (
 
 func TestOutputsKeepsTheNewestFiles(t *testing.T) {
 	s, dir := Store{Dir: t.TempDir()}, t.TempDir()
-	many := map[string]jobs.Digest{}
+	many, one := map[string]Output{}, Output{Content: jobs.Digest{1}}
 	for i := range MaxRecordedOutputs - 1 {
-		many[fmt.Sprint("many/", i)] = jobs.Digest{1}
+		many[fmt.Sprint("many/", i)] = one
 	}
-	for _, contents := range []map[string]jobs.Digest{{"first": {1}}, {"second": {1}}, many} {
+	for _, contents := range []map[string]Output{{"first": one}, {"second": one}, many} {
 		if err := s.RecordOutputs(filepath.Join(dir, "out"), contents, "scope"); err != nil {
 			t.Fatal(err)
 		}

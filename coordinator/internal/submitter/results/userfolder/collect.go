@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/undo"
@@ -49,8 +50,12 @@ type Options struct {
 	Submitted time.Time
 	// Protection limits Replace.
 	Protection results.Protection
-	// Outputs receives the digests of the delivered files by their paths, until it has provenance.MaxRecordedOutputs. It is optional.
-	Outputs map[string]jobs.Digest
+	// MayUpdate reports whether a unit's file may overwrite the one with this content even without Replace. It is optional.
+	MayUpdate func(unit uint64, path string, content jobs.Digest) bool
+	// Outputs receives the delivered files by their paths, until it has provenance.MaxRecordedOutputs. WriterOf returns their
+	// Writer. Both are optional.
+	Outputs  map[string]provenance.Output
+	WriterOf func(unit uint64) string
 	// Flush receives the delivered files, as flush.Method.Files takes them. That includes the files that the target
 	// already had, because an interrupted Collect may have written them. It is optional.
 	Flush func(target *os.Root, names []string) error
@@ -75,6 +80,15 @@ type Collected struct {
 
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
 	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
+}
+
+// Clashes describes the files that only Options.Replace keeps from their places, or returns "". The user must read a new module first.
+func (c Collected) Clashes() string {
+	clashes := slices.DeleteFunc(slices.Clone(c.Withheld), func(w Withheld) bool { return !w.Replaceable })
+	if len(clashes) == 0 || slices.ContainsFunc(clashes, func(w Withheld) bool { return w.Reason == NewModule }) {
+		return ""
+	}
+	return fmt.Sprintf("%s would overwrite other contents, such as %.200q", program.Count(len(clashes), "result file"), clashes[0].Path)
 }
 
 // Collect copies the files of all accepted units into one folder. It delivers every file that it can, and lists the others.
@@ -153,9 +167,13 @@ func (c *collection) deliverAll() error {
 	return nil
 }
 
-func (c *collection) addOutput(name string, content jobs.Digest) {
+func (c *collection) addOutput(file *unitFile, content jobs.Digest) {
 	if outputs := c.options.Outputs; outputs != nil && len(outputs) < provenance.MaxRecordedOutputs {
-		outputs[name] = content
+		output := provenance.Output{Content: content}
+		if c.options.WriterOf != nil {
+			output.Writer = c.options.WriterOf(file.Unit)
+		}
+		outputs[file.Path] = output
 	}
 }
 
@@ -192,14 +210,8 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 // write is the end of deliver. existing is the target's different file at that path, or nil.
 func (c *collection) write(file *unitFile, existing fs.FileInfo, difference string) (reason string, replaceable bool, err error) {
 	if existing != nil {
-		if file.overwrote, err = c.isUsersFile(file); err != nil {
-			return "", false, err
-		}
-		if changed, err := c.isChangedInput(file, existing); changed || err != nil {
-			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, err
-		}
-		if !c.options.Replace {
-			return difference, true, nil
+		if reason, replaceable, err = c.checkOverwrite(file, existing, difference); reason != "" || err != nil {
+			return reason, replaceable, err
 		}
 	} else if !c.options.Replace && !c.options.Trusted && c.mayHideModule(file.Path) {
 		return NewModule, true, nil
@@ -214,28 +226,27 @@ func (c *collection) write(file *unitFile, existing fs.FileInfo, difference stri
 	if old := c.findEarlier(file.key); old != nil {
 		old.gone = true
 	}
-	c.addOutput(file.Path, file.written)
+	c.addOutput(file, file.written)
 	return "", false, nil
 }
 
-// isUsersFile reports whether the existing file at a result's path is anything but an unchanged file that Collect has created.
-func (c *collection) isUsersFile(file *unitFile) (bool, error) {
+// checkOverwrite returns the reason to keep the target's different file at a result's path, or "". It sets overwrote.
+func (c *collection) checkOverwrite(file *unitFile, existing fs.FileInfo, difference string) (reason string, replaceable bool, _ error) {
+	digest, err := undo.DigestOf(c.target.root.Open, file.Path)
+	if err != nil {
+		return "", false, err
+	}
 	old := c.findEarlier(file.key)
-	if old == nil {
-		return true, nil
+	file.overwrote = old == nil || old.Digest != digest
+	if file.overwrote && c.options.IsInput != nil && !existing.ModTime().Before(c.options.Submitted) {
+		if _, certain := c.options.IsInput(file.Path, digest); !certain { // An input has this path, but another content.
+			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, nil
+		}
 	}
-	digest, err := undo.DigestOf(c.target.root.Open, file.Path)
-	return digest != old.Digest, err
-}
-
-// isChangedInput reports whether the user has changed the input at a result's path since the units got their copy.
-func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool, error) {
-	if !file.overwrote || c.options.IsInput == nil || existing.ModTime().Before(c.options.Submitted) {
-		return false, nil
+	if c.options.Replace || c.options.MayUpdate != nil && c.options.MayUpdate(file.Unit, file.Path, digest) {
+		return "", false, nil
 	}
-	digest, err := undo.DigestOf(c.target.root.Open, file.Path)
-	_, certain := c.options.IsInput(file.Path, digest) // It is uncertain if an input has this path, but another content.
-	return !certain, err
+	return difference, true, nil
 }
 
 const otherContent = "a file with other content is already there"
@@ -257,7 +268,7 @@ func (c *collection) differenceTo(file *unitFile, existing fs.FileInfo) (string,
 	case file.Executable && !results.IsExecutable(existing.Mode()):
 		return "a file that is not executable is already there", nil
 	case ourErr == nil && theirErr == nil:
-		c.addOutput(file.Path, ours)
+		c.addOutput(file, ours)
 	}
 	return "", cmp.Or(ourErr, theirErr)
 }
