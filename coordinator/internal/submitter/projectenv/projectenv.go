@@ -44,7 +44,7 @@ func Find(ctx context.Context, e calls.Environment, dir string) (prefix string, 
 	if prefix == "" || pythonenv.DirOf(filepath.Join(prefix, "python")) != prefix {
 		return "", jobs.WithHint(fmt.Errorf("%s: the environment is missing or out of date", e), "run `%s`, or list the packages with -p or --environment", create)
 	}
-	state, err := os.ReadFile(filepath.Join(prefix, "conda-meta", "state"))
+	state, err := os.ReadFile(filepath.Join(prefix, "conda-meta", "state")) //nolint:gosec // The user's own command names it.
 	if condaVariables.Match(state) && prefix != os.Getenv("CONDA_PREFIX") {
 		return "", jobs.WithHint(fmt.Errorf("%s: the PCs do not set the variables of %s", e, prefix), "activate it before you run gridctl, and %s", passVariables)
 	}
@@ -62,7 +62,7 @@ var (
 // ask runs a tool, and decodes its output into answer unless that is nil.
 func ask(ctx context.Context, dir string, answer any, words ...string) (string, error) {
 	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...) //nolint:gosec // The user's own command names the tool.
 	cmd.Dir, cmd.Stderr = dir, &stderr
 	out, err := cmd.Output()
 	if err == nil && answer != nil {

@@ -3,7 +3,7 @@
 # After that, aliases send every source command through it. A function would make the sourced file's declarations local.
 if [ "${1-}" != --idlegrid-source ]; then
 	shopt -s expand_aliases
-	# shellcheck disable=SC2139 # The path is that of this file.
+	# shellcheck disable=SC2139,SC2142 # The path is that of this file, and the arguments are those of the caller.
 	alias {source,.}="builtin source ${BASH_SOURCE[0]} --idlegrid-source \"\$#\" \"\$@\""
 	return
 fi

@@ -79,7 +79,7 @@ func (s *Spec) PinPython(version string) []string {
 	if version == "" || !hasPython || slices.ContainsFunc(request.Packages, exactPython().MatchString) {
 		return nil
 	}
-	s.environment.request.Packages = append(request.Packages, "python="+version)
+	s.environment.request.Packages = append(s.environment.request.Packages, "python="+version)
 	return []string{"python=" + version}
 }
 
