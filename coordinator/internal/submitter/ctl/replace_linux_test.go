@@ -1,6 +1,8 @@
 package ctl_test
 
 import (
+	"fmt"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/coordinator/internal/terminaltest"
 	"idlegrid/jobs/testenv"
 )
 
@@ -42,6 +45,25 @@ func TestATerminalAsksOnceAboutReplacing(t *testing.T) {
 		seen := inShell(t, dir, step.command, step.answer)
 		if strings.Count(seen, "[y/N]") != step.questions || !regexp.MustCompile("(?s)"+step.want).MatchString(seen) {
 			t.Errorf("%s, answered %q: %q, expected %q and %d questions", step.command, step.answer, seen, step.want, step.questions)
+		}
+	}
+}
+
+func TestOneYesServesTheNextDays(t *testing.T) {
+	t.Setenv("GRID_CONFIG", filepath.Join(t.TempDir(), "login"))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("TERM", "xterm")
+	dir := t.TempDir()
+	if seen := inShell(t, dir, "gridctl parallel --local true ::: 1", ""); !strings.Contains(seen, "exit code 0") {
+		testenv.Missing(t, "the sandbox does not work here: %s", seen)
+	}
+	for day, questions := range []int{0, 1, 0} {
+		writeFile(t, filepath.Join(dir, "fit.sh"), fmt.Sprintf(`mkdir -p out; echo "day %d" >"out/$1.txt"`, day))
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", "gridctl parallel --local sh fit.sh ::: 1 2 && cat out/*")
+		cmd.Dir = dir
+		seen := terminaltest.Run(t, cmd, terminaltest.Reply{After: "list] ", Text: "y\n"})
+		if strings.Count(seen, "[y/") != questions || strings.Count(seen, fmt.Sprint("day ", day)) != 2 {
+			t.Errorf("day %d: %q, expected the new files after %d questions", day, seen, questions)
 		}
 	}
 }

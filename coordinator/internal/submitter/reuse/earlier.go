@@ -2,6 +2,7 @@ package reuse
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"slices"
 
 	"idlegrid/coordinator/internal/submitter/results"
@@ -35,6 +36,14 @@ func (e earlierOutputs) agreeWith(r *results.Result) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// digestOfNames returns the value for trailer.OwnOutputs.
+func digestOfNames(names []string) jobs.Digest {
+	if len(names) == 0 {
+		return jobs.Digest{}
+	}
+	return jobs.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(names))))
 }
 
 // mayHaveSkipped reports whether a unit may have left out work because it found earlier outputs. Its result would then be wrong once

@@ -68,7 +68,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 	if err != nil {
 		return nil, err
 	}
-	reused, earlier := make([]jobs.Digest, p.Manifest.Units), earlierOutputsOf(p)
+	reused, earlier, unkeyed := make([]jobs.Digest, p.Manifest.Units), earlierOutputsOf(p), cmp.Or(o.Project, &Project{}).UnkeyedOutputs
 	first := make(map[jobs.Digest]int, len(reused))
 	var warnOfTwins sync.Once
 	for n := range reused {
@@ -89,7 +89,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		if err != nil {
 			return nil, err
 		}
-		if reused[n], err = s.claim(p.Manifest, keys, earlier, distrusted, now, o); err != nil {
+		if reused[n], err = s.claim(p.Manifest, keys, earlier, unkeyed[uint64(n)], distrusted, now, o); err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +97,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		s.finishSelection(p.Manifest, compared, now, o.Notify)
 	}
 	j := s.newJob(p, reused, distrusted, now, o.Notify)
-	j.unkeyed = cmp.Or(o.Project, &Project{}).UnkeyedOutputs
+	j.unkeyed = unkeyed
 	if len(j.Missing) > 0 {
 		j.Changes = compared.changes(j.Reused() > 0)
 	}
@@ -117,8 +117,8 @@ func (s Store) finishSelection(m *manifest.Manifest, c comparison, now time.Time
 }
 
 // claim returns the digest of the saved result that a unit of job m can reuse, or zero, and marks the result as used. keys is
-// the result of keysToTry.
-func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, earlier earlierOutputs, distrusted pcSet, now time.Time, o Options) (_ jobs.Digest, err error) {
+// the result of keysToTry, and own names the unit's part of earlier.
+func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, earlier earlierOutputs, own []string, distrusted pcSet, now time.Time, o Options) (_ jobs.Digest, err error) {
 	if o.Fresh && o.DryRun {
 		return jobs.Digest{}, nil
 	} else if o.Fresh {
@@ -129,7 +129,10 @@ func (s Store) claim(m *manifest.Manifest, keys []jobs.Digest, earlier earlierOu
 	}
 	key := s.firstKnown(keys)
 	var suitable bool
-	digest, err := s.load(key, func(t trailer) bool { return !distrusted.computed(t) && s.mayReuse(m, t, o) }, func(r *results.Result) (err error) {
+	accept := func(t trailer) bool {
+		return !distrusted.computed(t) && (t.OwnOutputs.IsZero() || t.OwnOutputs == digestOfNames(own)) && s.mayReuse(m, t, o)
+	}
+	digest, err := s.load(key, accept, func(r *results.Result) (err error) {
 		if !m.IsNative() || slices.Contains(m.Platforms, jobs.PlatformOf(r.Platform)) {
 			suitable, err = earlier.agreeWith(r)
 		}
@@ -204,7 +207,9 @@ func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
 	}
 	unit, err := j.Plan.Unit(n)
 	if err == nil {
-		err = j.store.save(unit.Key, r, resumedFrom, j.selected, j.Plan.Manifest.Group.NameOrEmpty())
+		err = j.store.save(unit.Key, r, trailer{
+			Selected: j.selected, Group: j.Plan.Manifest.Group.NameOrEmpty(), ResumedFrom: resumedFrom, OwnOutputs: digestOfNames(j.unkeyed[n]),
+		})
 	}
 	if err != nil {
 		j.warnOnce.Do(func() { j.notify(notice.Warningf("cannot save results for reuse: %v", err)) })

@@ -58,6 +58,9 @@ func UserStore() (Store, error) {
 
 // trailer describes the run that gave a result.
 type trailer struct {
+	// OwnOutputs identifies the unit's own earlier outputs, if it had any. It may have read them, so the result needs them to exist.
+	OwnOutputs jobs.Digest `json:",omitzero"`
+
 	Digest  jobs.Digest
 	Times   jobs.Times
 	Attempt uint32
@@ -76,9 +79,10 @@ func (s Store) resultPath(key jobs.Digest) string {
 	return filepath.Join(s.Dir, "results", name[:2], name)
 }
 
-// save keeps a successful result, unless a job that was selected later has saved or invalidated one with that key.
-func (s Store) save(key jobs.Digest, r *results.Result, resumedFrom []jobs.AgentID, selected time.Time, group string) error {
-	if s.hasLater(key, selected) {
+// save keeps a successful result, unless a job that was selected later has saved or invalidated one with that key. t has the
+// fields that r lacks.
+func (s Store) save(key jobs.Digest, r *results.Result, t trailer) error {
+	if s.hasLater(key, t.Selected) {
 		return nil
 	}
 	return replaceFile(s.resultPath(key), func(w io.Writer) error {
@@ -86,10 +90,9 @@ func (s Store) save(key jobs.Digest, r *results.Result, resumedFrom []jobs.Agent
 		if _, err := r.Data().Encoded().WriteTo(io.MultiWriter(w, hash)); err != nil {
 			return err
 		}
-		return trailer{
-			Digest: jobs.Digest(hash.Sum(nil)), Selected: selected, Group: group, ResumedFrom: resumedFrom,
-			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
-		}.write(w)
+		t.Digest, t.Times, t.Attempt = jobs.Digest(hash.Sum(nil)), r.Times, r.Attempt
+		t.Agent, t.Runtime, t.Platform = r.Agent, r.Runtime, r.Platform
+		return t.write(w)
 	})
 }
 
