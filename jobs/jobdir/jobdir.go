@@ -68,7 +68,7 @@ func CleanPath(p string) (string, error) {
 	case strings.ContainsRune(p, '\\'):
 		return "", jobs.Fault("has a backslash", "separate folders by /")
 	case clean == ".." || strings.HasPrefix(clean, "../"):
-		return "", jobs.Fault("leaves the job's folder", outsideHint)
+		return "", jobs.Fault("leaves the job's folder", "pass --root with a folder above that contains it, or "+outsideHint)
 	case clean != "." && !manifest.IsValidPath(clean):
 		return "", jobs.Fault(fmt.Sprintf("is no path that works everywhere: at most %d bytes, none invisible", manifest.MaxPath), "")
 	}

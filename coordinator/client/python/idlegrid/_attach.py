@@ -3,12 +3,13 @@
 import dataclasses
 import functools
 import os
+import posixpath
 import re
 from collections.abc import Callable, Iterable, Iterator, Set
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
-from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, below_current_folder, folder_named, is_settled, looks_like_path
+from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, folder_named, is_settled, looks_like_path
 from ._imports import is_library_file
 from ._risks import Lack
 from ._server import Server
@@ -90,6 +91,7 @@ class Attacher:
         self.patterns: set[str] = set()  # the strings that may be globs
         self.with_backslashes: list[str] = []  # the strings that are relative Windows paths
         self._store, self._access, self._listings = store, access, listings
+        self.place = access.place()
         self._lacks: dict[Lack, None] = {}
         self._paths: dict[str, tuple[str, Attachment | None]] = {}  # As keys, Windows paths would ignore case.
         self._strings: dict[str, Attachment | None] = {}
@@ -113,11 +115,11 @@ class Attacher:
         return {text for strings in values.values() for text in strings}
 
     def for_path(self, path: Path) -> tuple[str, Attachment | None]:
-        """Return the path's name on the PCs, and what makes that name usable there."""
+        """Return the path that a call on the PCs uses instead, and what makes that name usable there."""
         if (key := str(path)) not in self._paths:
             located = self._access.locate(path)
             if located and (os.path.exists(path) or not located[1].startswith(OUTSIDE_FOLDER + "/")):
-                self._paths[key] = located[1], self._attach(os.path.abspath(path), *located)
+                self._paths[key] = self.place.from_start(located[1]), self._attach(os.path.abspath(path), *located)
             else:
                 self._note_unreachable(path)
                 self._paths[key] = path.as_posix(), None
@@ -162,11 +164,19 @@ class Attacher:
             if len(path.parts) < 2 or not os.path.isdir(path.parent) or path.parent == Path(path.anchor or "/"):
                 return None
         located = self._access.locate(text)
+        if located and not located[1].startswith(OUTSIDE_FOLDER + "/") and "\\" not in text:
+            is_absolute = text.startswith(str(self.place.folder))
+            if is_absolute and topic:  # The PCs get this path, but the file may only be the source of an object's data.
+                if os.path.isfile(text):
+                    self._lacks[Lack(self.place.from_start(located[1]), "a string with its absolute path", "file", topic)] = None
+                return None
+            if is_absolute or self.place.start and not path.anchor and ".." in path.parts:
+                return self._attach(os.path.abspath(text), *located)
         if located and not path.anchor and ".." not in path.parts:
             # On Linux, a Windows path becomes a file name with backslashes. It can be opened, but not split or listed.
             if "\\" in text and (path.suffix[1:].isalnum() or os.path.exists(text)):
                 self.with_backslashes.append(text)
-            return self._attach(os.path.abspath(text), located[0], text if os.path.isfile(text) else located[1])
+            return self._attach(os.path.abspath(text), located[0], posixpath.join(self.place.start, text) if os.path.isfile(text) else located[1])
         if located:
             self._lacks[Lack(text, "a string that is not a path below the current folder", topic=topic, remedy=_PASS_A_PATH)] = None
         else:
@@ -176,9 +186,9 @@ class Attacher:
     def _attach(self, home: str, real: Path, name: str) -> Attachment | None:
         if os.path.isfile(real):
             return self.with_companions(real, name, home)
-        if os.path.isdir(real):  # The current folder is often only the base of other paths, and may hold anything.
-            return None if name == "." else folder_named(name, self._members(self._walk(home, name, {real})))
-        parent = next(parent for parent in Path(name).parents if os.path.isdir(parent))  # The call may create the file.
+        if os.path.isdir(real):  # The current folder and its parents are often only the base of other paths, and may hold anything.
+            return None if Path(self.place.start).is_relative_to(name) else folder_named(name, self._members(self._walk(home, name, {real})))
+        parent = next(parent for parent in Path(name).parents if os.path.isdir(self.place.folder / parent))  # The call may create the file.
         return folder_named(parent.as_posix()) if parent.parts else None
 
     def _walk(self, home: str, name: str, ancestors: set[Path]) -> Iterator[tuple[str, str]]:
@@ -200,8 +210,8 @@ class Attacher:
 
     def _note_unreachable(self, path: Path, topic: str = "") -> None:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
-        relative = below_current_folder(absolute)
-        is_inside, name = relative is not None, relative.as_posix() if relative else str(path)
+        relative = self.place.name_of(absolute)
+        is_inside, name = relative is not None, self.place.from_start(relative.as_posix()) if relative else str(path)
         is_system = any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) and Path("/dev/shm") not in absolute.parents
         if not is_inside and (is_system or absolute in _COMMON_FOLDERS or is_library_file(str(real))):
             return

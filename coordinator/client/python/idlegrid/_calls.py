@@ -25,7 +25,7 @@ class Function:
     """The part that the calls of one map or submit have in common."""
 
     name: str
-    folder: Path  # the current one at submission
+    folder: Path  # the job's folder at submission
     submitted: float  # on the monotonic clock
     stored: Attachment  # with the initializer
     state: Attachment  # see _state.py
@@ -41,6 +41,8 @@ class Function:
     secrets: list[Secret]  # of all its calls
     folder_names: tuple[str, ...]  # of the folders that the calls get without their files
     stdout: Stdout
+    start: str = ""  # see _files.Place
+    import_folders: frozenset[str] = frozenset()  # the subfolders from which its local modules are imported
     other_files: list[str] | None = None  # that go with the folder; None if that is not sent
     of_other_calls: tuple[Attachment, ...] = ()  # those of attachments that give every call the files of all arguments
     scope: str = ""  # see _offer.OtherFiles

@@ -55,6 +55,7 @@ class Executor(concurrent.futures.Executor):
         once, and an unattended script gets a GridError if the folder has such files.
     replace_files: let the files that calls write overwrite files with other contents in the current folder.
     exclude: packages that are not installed on the PCs, although the calls' code imports them.
+    root: a folder above the current one that takes its place as the job's folder, so that calls can use paths such as ../data.
     allow: folders outside the current one from which files may be sent.
     accept_risks: the files, globs and variables that may be sent although they look private, and the names of the risks to results
         that raise no RiskError, such as "missing:.env". It adds no file to the calls.
@@ -75,6 +76,7 @@ class Executor(concurrent.futures.Executor):
         wheels: PathLike | Iterable[PathLike] = (), exclude: str | Iterable[str] = (), inputs: PathLike | Iterable[PathLike] = (),
         allow: PathLike | Iterable[PathLike] = (), trust_results: bool = False, local: bool = False, context: str | None = None,
         progress: bool = True, send_folder: bool | None = None, accept_risks: PathLike | Iterable[PathLike] = (),
+        root: PathLike | None = None,
     ) -> None:
         switches = {"trust_results": trust_results, "replace_files": replace_files, "send_folder": send_folder is not None and send_folder}
         for name, switch in switches.items():
@@ -91,7 +93,7 @@ class Executor(concurrent.futures.Executor):
             "memory": memory, "cores": cores, "timeout": f"{timeout}s" if isinstance(timeout, (int, float)) else timeout,
             "retries": retries, "group": group, "platforms": _as_list(platforms) or None, "env": variables.for_job_file() or None,
         }
-        access, input_patterns = FileAccess(_as_list(allow)), _as_list(inputs)
+        access, input_patterns = FileAccess(_as_list(allow), root), _as_list(inputs)
         destination = Destination(local, context, group)
         for_calls = Settings(access, access.locate_inputs(input_patterns), send_folder, destination, variables,
                              initializer and functools.partial(initializer, *initargs), is_public=group is None and not local,

@@ -6,6 +6,7 @@ import glob
 import hashlib
 import itertools
 import os
+import posixpath
 import stat
 import sys
 import tempfile
@@ -17,7 +18,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, is_dataclass
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._environ import ENVIRON_NAMES
 from ._errors import GridError
@@ -202,29 +203,54 @@ def _is_program(path: Path) -> bool:
         return file.read(4).startswith((b"#!", b"\x7fELF"))
 
 
-def below_current_folder(absolute: Path) -> Path | None:
-    """Return the relative path, if any. On a mapped drive of Windows, resolve() gives the current folder a second name."""
-    current = Path.cwd()
-    if not absolute.is_relative_to(current):
-        current = current.resolve()
-    return absolute.relative_to(current) if absolute.is_relative_to(current) else None
+class Place(NamedTuple):
+    """Where calls run. The names of their files are relative to the job's folder."""
+
+    folder: Path  # the job's folder: the root, or else the current one
+    start: str = ""  # the current folder's name in it
+
+    def name_of(self, absolute: Path) -> Path | None:
+        """Return the relative path, if any. On a mapped drive of Windows, resolve() gives the job's folder a second name."""
+        folder = self.folder if absolute.is_relative_to(self.folder) else self.folder.resolve()
+        return absolute.relative_to(folder) if absolute.is_relative_to(folder) else None
+
+    def from_start(self, name: str) -> str:
+        return posixpath.relpath("/" + name, "/" + self.start) if self.start else name
+
+    def module_name(self, path: Path, name: str) -> str:
+        """Return the name of a file that is imported as name. Below a root, it keeps its place, so that __file__ leads to its data."""
+        inside = self.name_of(path) if self.start else None
+        return inside.as_posix() if inside and inside.as_posix().endswith("/" + name) else name
+
+    def described(self) -> dict[str, object]:
+        return {"dir": str(self.folder), "start": self.start}
 
 
 class FileAccess:
-    """Decides which of the user's files may be sent: those in the current folder and in the allowed ones."""
+    """Decides which of the user's files may be sent: those in the job's folder and in the allowed ones."""
 
-    def __init__(self, allow: Iterable[PathLike]) -> None:
+    def __init__(self, allow: Iterable[PathLike], root: PathLike | None = None) -> None:
+        self._root = None if root is None else Path(root).resolve()
         self._allowed = [Path(folder).resolve() for folder in allow]
         for folder in self._allowed:
             if not folder.is_dir():
                 raise GridError(f"allow: {folder} is not a folder")
 
+    def place(self) -> Place:
+        current = Path.cwd()
+        if self._root is None or current.resolve() == self._root:
+            return Place(current)
+        if not current.resolve().is_relative_to(self._root):
+            raise GridError(f"the root {self._root} does not contain the current folder {current}\nhint: name a folder above it, such as '..'")
+        start = current.resolve().relative_to(self._root)
+        return Place(current.parents[len(start.parts) - 1] if current.parts[-len(start.parts):] == start.parts else self._root, start.as_posix())
+
     def locate(self, path: PathLike, hidden: bool = False) -> tuple[Path, str] | None:
         """Return the real path of a file or folder that may be sent, and its name on the PCs. Hidden ones often hold secrets."""
-        real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
-        if (name := below_current_folder(absolute)) is None:
+        real, absolute, place = Path(os.path.realpath(path)), Path(os.path.abspath(path)), self.place()
+        if (name := place.name_of(absolute)) is None:
             name = Path(OUTSIDE_FOLDER, hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12], absolute.name)
-        for root in [Path.cwd().resolve(), *self._allowed]:
+        for root in [place.folder.resolve(), *self._allowed]:
             if real.is_relative_to(root):
                 has_dot = any(part.startswith(".") for part in real.relative_to(root).parts + name.parts)
                 if hidden or not (has_dot or _has_hidden_attribute(real, root)):
@@ -234,8 +260,9 @@ class FileAccess:
     def locate_inputs(self, patterns: Iterable[PathLike]) -> list[tuple[Path, str]]:
         files = []
         for path in expand(patterns, "inputs", empty_folders=True):
-            if below_current_folder(Path(os.path.abspath(path))) is None:
-                raise GridError(f"inputs: {path} is outside the current folder\nhint: link its folder here, and list it in allow=")
+            if self.place().name_of(Path(os.path.abspath(path))) is None:
+                raise GridError(f"inputs: {path} is outside the current folder\n"
+                                "hint: name a folder above with root=, or link its folder here and list it in allow=")
             if (file := self.locate(path, hidden=True)) is None:
                 raise GridError(f"inputs: {path} leads out of the current folder\nhint: add allow=[{str(path.resolve().parent)!r}]")
             files.append(file)

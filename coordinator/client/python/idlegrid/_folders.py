@@ -7,7 +7,7 @@ from collections.abc import Hashable, Set
 from typing import NamedTuple
 
 from ._attach import Listings, Outline
-from ._files import Attachment, FileAccess, folder_named
+from ._files import Attachment, FileAccess, Place, folder_named
 from ._notice import Notify, evidence
 from ._scripts import Script
 from ._server import Server
@@ -31,7 +31,7 @@ class Folders:
         self._answers: dict[Hashable, _Answer] = {}
         self._words: set[str] = set()  # in the names of the listed folders' subfolders
 
-    def select(self, scripts: list[Script], values: Set[str]) -> tuple[Attachment, ...]:
+    def select(self, place: Place, scripts: list[Script], values: Set[str]) -> tuple[Attachment, ...]:
         """Return the folders for some calls. values are the strings in their arguments and variables."""
         current, texts = os.getcwd(), frozenset(script.text for script in scripts if script.version)
         known = self._answers.get((current, texts, self._shapes(values)))
@@ -40,8 +40,8 @@ class Folders:
             return known.folders
         self._words.update(word for outline in outlines.values() for name in outline.subfolders for word in _WORD.findall(name))
         everything = "\n".join([*texts, *values])
-        is_needed = any(name in everything for name in outlines[current].subfolders)
-        folders, listed = self._ask(current, texts, values) if is_needed else ((), [current])
+        is_needed = place.start or any(name in everything for name in outlines[current].subfolders)
+        folders, listed = self._ask(place, texts, values) if is_needed else ((), [current])
         if len(self._answers) >= MAX_ANSWERS:
             self._answers.clear()
         self._answers[current, texts, self._shapes(values)] = _Answer(folders, listed, outlines)
@@ -54,15 +54,15 @@ class Folders:
         """
         return frozenset(_WORD.sub(lambda word: word[0] if word[0] in self._words or "dir" in word[0] else "\0", value) for value in values)
 
-    def _ask(self, current: str, texts: Set[str], values: Set[str]) -> tuple[tuple[Attachment, ...], list[str]]:
-        answer = self._server.ask_about("folders", {"dir": current, "scripts": [{"text": text} for text in sorted(texts)], "values": sorted(values)})
+    def _ask(self, place: Place, texts: Set[str], values: Set[str]) -> tuple[tuple[Attachment, ...], list[str]]:
+        answer = self._server.ask_about("folders", place.described() | {"scripts": [{"text": text} for text in sorted(texts)], "values": sorted(values)})
         if answer["warning"]:
             self._notify(evidence("unknown", answer["warning"])._replace(topic="folders"))
-        names = dict.fromkeys(filter(None, map(self._allowed_part, answer["folders"])))
-        return tuple(map(folder_named, names)), [os.path.normpath(os.path.join(current, name)) for name in answer["listed"]]
+        names = dict.fromkeys(filter(None, (self._allowed_part(place, name) for name in answer["folders"])))
+        return tuple(map(folder_named, names)), [os.path.normpath(place.folder / name) for name in answer["listed"]]
 
-    def _allowed_part(self, name: str) -> str:
+    def _allowed_part(self, place: Place, name: str) -> str:
         """Cut a path before a link that leads out of the allowed folders."""
-        while name and not self._access.locate(name, hidden=True):
+        while name and not self._access.locate(place.folder / name, hidden=True):
             name = posixpath.dirname(name)
         return name

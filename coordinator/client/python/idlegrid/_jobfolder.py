@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import pickle
+import re
 import shutil
 from collections import Counter
 from collections.abc import Iterable
@@ -16,7 +17,7 @@ from ._calls import Function
 from ._chunks import Unit
 from ._environment import Environment, write_job_file
 from ._files import Attachment, files_in
-from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, PRINTED, PRINTED_RECORD, PRINTING, RECORD, REPORT, RESULTS
+from ._runner import CALLS, CHANGED_FILES, CHANGES, IN_PLACE, PACKAGES, PRINTED, PRINTED_RECORD, PRINTING, RECORD, REPORT, RESULTS
 from ._runner_files import KEY_SUFFIX, FileList
 from ._server import delete_scratch_file
 
@@ -26,8 +27,9 @@ MAX_SECONDS = 30 * 86400
 CHECKED_FILES = ["wheels/*.whl", PACKAGES + "/*.zip", "*" + KEY_SUFFIX, CALLS]
 
 
-def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environment: Environment, trusted: bool) -> tuple[Path, list[str]]:
-    """Return the path of job.yaml, and the folders into which the job's links lead."""
+def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environment: Environment, trusted: bool,
+              in_place: bool = False) -> tuple[Path, list[str]]:
+    """Return the path of job.yaml, and the folders into which the job's links lead. in_place is for a job with an absolute path."""
     needs = [_attachments(unit) for unit in units]
     users = Counter(attachment.key for attachments in needs for attachment in attachments)
     links = {folder / name: path for name, path in environment.files.items()}
@@ -45,13 +47,14 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
              c.function.seeds, c.index, c.function.stdout.format)
             for c in unit.calls
         ]
-        (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls), protocol=5))
+        import_folders = sorted({name for call in unit.calls for name in call.function.import_folders})
+        (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls, unit.calls[0].function.start, import_folders), protocol=5))
         links.update(((own if users[a.key] == 1 else folder / "shared") / (a.key + KEY_SUFFIX), a.path) for a in attachments)
     write_runner(folder)
     for target, path in links.items():
         _link(path, target, is_ours=path.is_relative_to(folder.parent))
     keys = environment.settings | keys | {
-        "command": ["python", "-m", RUNNER_PACKAGE + "._runner", "${folder}"],
+        "command": ["python", "-m", RUNNER_PACKAGE + "._runner", "${folder}", *[IN_PLACE] * in_place],
         "units": {"folders": "units/*"},
         "inputs": [name for name in (RUNNER_PACKAGE, PACKAGES, "shared") if (folder / name).exists()],
         "outputs": [RESULTS, CHANGES],
@@ -175,4 +178,5 @@ def read_position(folder: Path, calls: int) -> int | None:
 
 
 def read_output(path: Path) -> str:
-    return path.read_bytes().decode(errors="replace") if path.is_file() else ""
+    """Leave out the agent's line about the job's own files, which a runner with IN_PLACE has deleted."""
+    return re.sub(r"(?m)^\[idlegrid effects: .*\n?", "", path.read_bytes().decode(errors="replace")) if path.is_file() else ""

@@ -8,11 +8,10 @@ import stat
 import sys
 import threading
 from collections.abc import Hashable, Iterable, Iterator, Set
-from pathlib import Path
 from typing import NamedTuple
 
 from ._errors import GridError
-from ._files import Attachment, ValueStore, folder_named, is_settled
+from ._files import Attachment, Place, ValueStore, folder_named, is_settled
 from ._notice import Notify, evidence, notice_of
 from ._progress import Progress, open_keyboard
 from ._scripts import Script
@@ -58,15 +57,15 @@ class Offer:
         self._server, self._progress, self._values, self._setting, self._destination = server, progress, values, setting, destination
         self._lock = threading.Lock()
         self._answers: dict[Hashable, _Answer] = {}
-        self._latest: dict[str, _Answer] = {}  # by the current folder; see _update
+        self._latest: dict[str, _Answer] = {}  # by the job's folder; see _update
         self._per_call: dict[Hashable, set[str]] = {}  # the files in the arguments of each function's single calls so far
 
-    def select(self, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[frozenset[str]]) -> OtherFiles:
+    def select(self, place: Place, name: str, scripts: Iterable[Script], shared: Set[str], per_call: list[frozenset[str]]) -> OtherFiles:
         """Return the other files for some calls of a function. per_call has the files of each call.
 
         Raise GridError if the calls need a decision that the user does not make.
         """
-        function = (current := os.getcwd(), name, own_code := frozenset(script.version for script in scripts if script.version))
+        function = (place, name, own_code := frozenset(script.version for script in scripts if script.version))
         is_map = len(per_call) > 1  # Single calls of a function may come from a loop, and then count together.
         key = (function, frozenset(shared), frozenset(per_call) if is_map else None)
         with self._lock:
@@ -76,17 +75,17 @@ class Offer:
             if known is None or not known.is_current():
                 if len(self._answers) >= MAX_ANSWERS:
                     self._answers.clear()
-                known = self._answers[key] = self._update(current, tuple(sorted(passed - shared)), {
-                    "shared": list(shared), "script": _script_name() if own_code else "",
+                known = self._answers[key] = self._update(str(place.folder), tuple(sorted(passed - shared)), {
+                    "start": place.start, "shared": list(shared), "script": _script_name() if own_code else "",
                 })
         event = known.event
-        return OtherFiles((*map(folder_named, event.get("folders", ())), *self._attach(event.get("files", ()))),
+        return OtherFiles((*map(folder_named, event.get("folders", ())), *self._attach(place, event.get("files", ()))),
                           tuple(event.get("unsent", ())), bool(self._setting or event.get("files")),
-                          tuple(self._attach(known.per_call if event["shares"] else ())), event["scope"])
+                          tuple(self._attach(place, known.per_call if event["shares"] else ())), event["scope"])
 
     def _update(self, folder: str, per_call: tuple[str, ...], description: dict[str, object]) -> _Answer:
         try:
-            event = self._ask(folder, description | {"per_unit": per_call})
+            event = self._ask(folder, description | {"per_unit": per_call}) | {"dir": folder}
         except GridError as error:
             # The calls may have filled the folder. Its earlier files can still go, unless one has changed since gridctl checked it.
             latest = self._latest.get(folder)
@@ -146,14 +145,14 @@ class Offer:
                 break
         return event
 
-    def _attach(self, names: Iterable[str]) -> Iterator[Attachment]:
+    def _attach(self, place: Place, names: Iterable[str]) -> Iterator[Attachment]:
         for name in names:
             with contextlib.suppress(FileNotFoundError):  # The calls would not find it here either.
-                yield self._values.put_file(Path(name).resolve(), name)
+                yield self._values.put_file((place.folder / name).resolve(), name)
 
 
 def _stamps(event: Event) -> Stamps:
-    return [_stamp_of(name) for name in (*event.get("listed", ()), *event.get("files", ()))]
+    return [_stamp_of(os.path.join(event["dir"], name)) for name in (*event.get("listed", ()), *event.get("files", ()))]
 
 
 def _stamp_of(name: str) -> tuple[int, int] | None:

@@ -6,6 +6,7 @@ import io
 import itertools
 import os
 import pickle
+import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Container, Mapping, Sequence
@@ -105,12 +106,20 @@ class CallPickler:
     def __init__(self, store: ValueStore, files: Attacher, secret_names: SecretNames) -> None:
         self.references, self.files, self.environ = References(), files, EnvironUse()
         self.secrets = SecretFinder(self.environ.variables, secret_names)
+        self.has_own_path = False  # A pickle has the absolute path of the job's folder.
         self._store = store
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
         self._class_parts: dict[type, dict[int, object]] = {}
         self._named: dict[int, tuple[object, list[Attachment], set[str]]] = {}  # by id(); the object keeps that in use
         self._overlaps: dict[tuple[_Value, _Value], bool] = {}
+
+    def search_own_path(self, data: bytes) -> None:
+        """The file names of pickled code do not count, unless that code reads its own."""
+        if (folder := str(self.files.place.folder).encode(errors="surrogatepass")) in data and not self.has_own_path:
+            for source in () if "__file__" in self.references.names else self.references.sources:
+                data = data.replace(source.encode(errors="surrogatepass"), b"")
+            self.has_own_path = bool(re.search(re.escape(folder) + rb"(?![\w.-])", data))
 
     def function(self, function: object, initializer: Callable[[], object] | None) -> Pickled:
         """Store the function and the initializer in one pickle, in which they share their global variables."""
@@ -206,6 +215,7 @@ class _Pickler(ResolvingPickler):
         self.dump(value)
         self._call.environ.search(data := self._buffer.getvalue())
         self._call.secrets.search(data)
+        self._call.search_own_path(data)
         return Pickled(data, tuple(self._attachments), tuple(self._generators.values()))
 
     def objects(self) -> dict[int, Any]:

@@ -2,8 +2,8 @@
 
 import dataclasses
 import functools
-import os
 import pickle
+import posixpath
 import re
 import sys
 import time
@@ -18,7 +18,7 @@ from ._calls import Call, Function
 from ._contents import variables_set_by
 from ._distributions import editable_distribution, metadata_of, package_files
 from ._errors import GridError
-from ._files import Attachment, FileAccess, ValueStore, folder_named
+from ._files import Attachment, FileAccess, Place, ValueStore, folder_named
 from ._folders import Folders
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._notice import Notice, evidence, info
@@ -72,7 +72,7 @@ class Preparer:
         """Return a call of fn for each of the pickled arguments."""
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
-        name, variables = name or name_of(fn), self._settings.variables.current()
+        name, variables, place = name or name_of(fn), self._settings.variables.current(), pickler.files.place
         in_arguments = pickler.references.take_functions()
         notices = [evidence(f"value:{variable}", f"functions in the arguments of {name} have their own copies of {variable}, which the "
                             "initializer does not change", "keep such variables in a module, or pass their values as arguments")
@@ -85,15 +85,18 @@ class Preparer:
         spellings = _other_spellings(variables, scripts) if self._settings.leaves_windows else {}
         state = self._values.put(pickle.dumps(process_state(spellings | variables) | {
             "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
-        additions, lacks = self._additions(needed)
-        folders = self._folders.select(scripts, pickler.files.take_values())
-        inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
+        additions, lacks = self._additions(needed, place)
+        folders = self._folders.select(place, scripts, pickler.files.take_values())
+        inputs = list(self._inputs(pickler))
+        modules = [self._values.put_file(path, place.module_name(path, imported)) for path, imported in needed.files.values()]
         passed = [file for pickled in arguments for file in pickled.attachments if file.name]
         common = [*stored.attachments, *inputs, *modules, *additions, *changed.attachments]
-        others = self._other_files(name, common, arguments, scripts)
+        others = self._other_files(place, name, common, arguments, scripts)
         of_other_calls = (folder_named(".", others.of_other_calls),) if others.of_other_calls else ()
         function = Function(
-            name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
+            folder=place.folder, start=place.start,
+            import_folders=frozenset(file.name.removesuffix(imported) for file, (_, imported) in zip(modules, needed.files.values())),
+            name=name, submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state, *of_other_calls,
                          folder_named(".", [*folders, *additions, *_flatten(changed.attachments), *others.attachments])),
             folder_names=tuple(folder.name for folder in (*folders, *others.attachments) if not folder.key),
@@ -133,18 +136,19 @@ class Preparer:
             lacks += [Lack(f"the Windows path {text}", "a string among the arguments", "spelling", "may-differ")
                       for text in pickler.files.with_backslashes[:1]]
         given = {name for _, name in self._settings.inputs} | {file.name for file in (*others.attachments, *others.of_other_calls)}
-        lacks += [lack for lack in pickler.files.take_lacks()
-                  if not (lack.kind == "file" and (_is_among(path := lack.value or lack.name, given) or self._is_empty_folder(path, folders)))]
+        lacks += [lack for lack in pickler.files.take_lacks() if lack.kind != "file" or not self._is_sent(place, lack, given, folders)]
         function.notices = [*notices, *evidence_of(lacks, others.unsent)]
-        self.unsent.add(function, calls, scripts, others.unsent)
+        self.unsent.add(function, calls, scripts, others.unsent, [*variables.values(), *[str(place.folder)] * pickler.has_own_path])
         return calls
 
-    def _other_files(self, name: str, common: list[Attachment], arguments: list[Pickled], scripts: list[Script]) -> OtherFiles:
+    def _other_files(self, place: Place, name: str, common: list[Attachment], arguments: list[Pickled], scripts: list[Script]) -> OtherFiles:
         names_of = functools.cache(lambda attachments: frozenset(file_names(attachments)))  # Many calls may have the same files.
-        return self._offer.select(name, scripts, set(file_names(common)), [names_of(tuple(pickled.attachments)) for pickled in arguments])
+        return self._offer.select(place, name, scripts, set(file_names(common)), [names_of(tuple(p.attachments)) for p in arguments])
 
-    def _is_empty_folder(self, name: str, among: tuple[Attachment, ...]) -> bool:
-        return any(folder.name == name for folder in among) and not self._listings.entries(os.path.abspath(name))
+    def _is_sent(self, place: Place, lack: Lack, given: set[str], folders: tuple[Attachment, ...]) -> bool:
+        name = posixpath.normpath(posixpath.join(place.start, lack.value or lack.name))
+        is_empty_folder = any(folder.name == name for folder in folders) and not self._listings.entries(str(place.folder / name))
+        return is_empty_folder or any(name in (".", other) or other.startswith(name + "/") for other in given)
 
     def _store_attributes(self, pickler: CallPickler, variables: dict[str, str]) -> tuple[Dependencies, Attributes, Pickled]:
         """Pickle the changed attributes. A function among them may need further modules and attributes, so this repeats."""
@@ -159,9 +163,9 @@ class Preparer:
 
     def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
         for real, name in self._settings.inputs:
-            yield folder_named(name) if real.is_dir() else pickler.files.with_companions(real, name, str(Path(name).absolute()))
+            yield folder_named(name) if real.is_dir() else pickler.files.with_companions(real, name, str(pickler.files.place.folder / name))
 
-    def _additions(self, needed: Dependencies) -> tuple[list[Attachment], list[Lack]]:
+    def _additions(self, needed: Dependencies, place: Place) -> tuple[list[Attachment], list[Lack]]:
         """Return the data and metadata of the packages that are sent as local modules.
 
         The second list has the data that stays here, because its package is neither installed nor in an allowed folder.
@@ -185,7 +189,7 @@ class Preparer:
                 for file in files:
                     name = f"{module}/{file.relative_to(path.parent).as_posix()}"
                     if may_send:
-                        found.append(self._values.put_file(file, name))
+                        found.append(self._values.put_file(file, place.module_name(file, name)))
                     elif file.suffix != ".py":
                         lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "disallowed", "unknown", str(path.parent)))
         return found, lacks
@@ -234,10 +238,6 @@ def _flatten(attachments: tuple[Attachment, ...]) -> Iterator[Attachment]:
         yield from attachment.members
 
 
-def _is_among(name: str, inputs: set[str]) -> bool:
-    return any(name in (".", other) or other.startswith(name + "/") for other in inputs)
-
-
 def _function_scripts(pickler: CallPickler, in_arguments: set[FunctionType]) -> Iterator[Script]:
     for function in in_arguments | pickler.references.take_functions():
         if not is_library_file(function.__code__.co_filename):
@@ -248,7 +248,7 @@ def _function_scripts(pickler: CallPickler, in_arguments: set[FunctionType]) -> 
 
 def _other_scripts(pickler: CallPickler, needed: Dependencies) -> Iterator[Script]:
     for module, path in _own_files(needed).items():
-        yield script_of_module(path, needed.files[module][1], path.stat().st_mtime_ns)
+        yield script_of_module(path, pickler.files.place.module_name(path, needed.files[module][1]), path.stat().st_mtime_ns)
     if names := pickler.environ.read_names():
         yield Script("a call", "\n".join(f"os.getenv({name!r})" for name in names), frozenset())
     if patterns := pickler.files.patterns:

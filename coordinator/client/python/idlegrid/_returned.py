@@ -81,7 +81,7 @@ class Returned:
             named.record_written({name: (project / name, changes.files / name) for name in names})
         had = [name for name in sorted(names) if find_input(name)][:MAX_UPDATED]  # _refusal has withheld those that have changed here.
         collect = functools.partial(self._server.ask, "collect", path=str(changes.files), into=str(project), trusted=self._trusted, now=flush_now,
-                                    scope=function.scope, had=had)
+                                    scope=function.scope, start=function.start, had=had)
         answer = collect(replace=self._replace)
         if self._agrees_to_replace([file["path"] for file in answer["withheld"] if file["replaceable"]]):
             answer = answer | collect(replace=True)

@@ -13,6 +13,7 @@ import json
 import operator
 import os
 import pickle
+import shutil
 import struct
 import sys
 import tempfile
@@ -37,6 +38,8 @@ CHANGED_FILES = CHANGES + "/files"
 REPORT = CHANGES + "/report.json"
 PRINTED = CHANGES + "/printed.bin"
 PRINTING = CHANGES + "/printing"
+# With this argument, the calls run in the unit's own working directory, which the sandbox shows at the caller's absolute path.
+IN_PLACE = "--in-place"
 RECORD = struct.Struct("<dQ")
 PRINTED_RECORD = struct.Struct("<QQ")
 # No further call starts once the results and the standard output have this size.
@@ -149,13 +152,14 @@ def format_traceback(error: BaseException) -> str:
     return "".join(traceback.format_exception(type(error), error, frames and frames.tb_next))  # without the runner's frame
 
 
-def run_unit(unit: Path, positions: int) -> None:
-    time_limit, trusted, calls = pickle.loads((unit / CALLS).read_bytes())
-    workspace, start_folder = Workspace(unit), Path.cwd()
+def run_unit(unit: Path, positions: int, folder: str = "") -> None:
+    """Run the calls in a temporary folder. If they get another, this process has started in /in, and writes its results to /out."""
+    time_limit, trusted, calls, start, import_folders = pickle.loads((unit / CALLS).read_bytes())
+    workspace, start_folder = Workspace(unit, folder, start), Path("/out") if folder else Path.cwd()
     (start_folder / CHANGES).mkdir()
     capture = Capture(start_folder / PRINTING)
     _unpack_packages()
-    sys.path.insert(0, str(workspace.folder))
+    sys.path[:0] = dict.fromkeys(str(workspace.folder / name) for name in (start, *import_folders, ""))
     functions, partial = Functions(workspace, capture), start_folder / "results.partial"
     first_started = None
     with partial.open("wb") as output, (start_folder / PRINTED).open("wb") as printed:
@@ -163,7 +167,7 @@ def run_unit(unit: Path, positions: int) -> None:
             os.write(positions, b"%d\n" % position)
             if not workspace.place(files):
                 break
-            os.chdir(workspace.folder)
+            os.chdir(workspace.folder / start)
             started = time.monotonic()
             try:
                 capture.set_format(text_format)
@@ -220,7 +224,12 @@ def _export_again(start_folder: Path, export: Callable[[Path], None]) -> None:
 
 
 def main() -> None:
-    run_unit(Path(sys.argv[1]), positions=os.dup(1))
+    if sys.argv[2:] == [IN_PLACE]:  # The job's own files make room for those of the calls. /in keeps a copy.
+        for entry in os.scandir(folder := os.getcwd()):
+            shutil.rmtree(entry) if entry.is_dir() else os.remove(entry)
+        os.chdir("/in")
+        os.execv(sys.executable, [*sys.orig_argv[:-1], folder])
+    run_unit(Path(sys.argv[1]), os.dup(1), *sys.argv[2:])
     os._exit(0)  # A thread that a call has left must not keep the unit running.
 
 

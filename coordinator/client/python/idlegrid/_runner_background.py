@@ -59,7 +59,7 @@ def stop_daemons() -> None:
 
 def is_in_linux_sandbox(start_folder: Path) -> bool:
     """Only there does /proc list nothing but the sandbox and the unit's processes."""
-    return sys.platform == "linux" and os.getppid() == 1 and start_folder == Path("/work")
+    return sys.platform == "linux" and os.getppid() == 1 and start_folder in (Path("/work"), Path("/out"))
 
 
 def has_other_processes() -> bool:

@@ -30,11 +30,12 @@ FileList = dict[str, tuple[str, bool]]
 class Workspace:
     """The calls' working directory, with their files and local modules."""
 
-    def __init__(self, unit: Path) -> None:
-        self.folder = Path(tempfile.mkdtemp())
+    def __init__(self, unit: Path, folder: str = "", start: str = "") -> None:
+        self.folder = Path(folder or tempfile.mkdtemp())
+        (self.folder / start).mkdir(parents=True, exist_ok=True)
         self._sources = [unit.absolute(), Path("shared").absolute()]
         self._placed: dict[Path, tuple[str, tuple[int, ...]]] = {}  # the key and the stamp of each relative path
-        self._folders: set[Path] = set()  # that were placed
+        self._folders: set[Path] = {Path(start)}  # that were placed
         self._latest: dict[int, FileList] = {}
         self._next_measurement = 0.0
 

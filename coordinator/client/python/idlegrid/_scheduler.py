@@ -322,13 +322,14 @@ class Scheduler:
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             keep = {"keep": "1d"} if job.is_short_lived else {}
-            path, allow = write_job(job.folder, units, {"name": job.name, **keep}, environment, self._trusted)
+            absolute_path = self._unsent.absolute_path({call.function for call in job.calls()})
+            path, allow = write_job(job.folder, units, {"name": job.name, **keep}, environment, self._trusted, bool(absolute_path))
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, accept_risks=CHECKED_FILES + self._risks.accepted,
-                    cancel_on_exit=named is None)
+                    absolute_path=absolute_path, cancel_on_exit=named is None)
 
     def _refuse_risky_calls(self, job: Job) -> bool:
         """Fail the calls whose code needs something that is not sent, and report whether there are any."""

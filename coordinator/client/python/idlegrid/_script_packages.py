@@ -82,7 +82,7 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
     trees = _parse_inline(code)
     _report_unread(set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees)), scripts + request.get("imports", []))
     for name in scripts + request.get("imports", []):
-        dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
+        dotted = ".".join(Path(name.removeprefix(request["start"] + "/")).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
     notebooks = request.get("notebooks", [])
     trees += [tree for name in notebooks for tree in notebook_code(name, _notify)]
@@ -90,7 +90,7 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
     imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
     nodes = [node for tree in trees for node in ast.walk(tree)]
     imported |= _loaded_on_demand(nodes, imported)
-    folders = [Path(name).resolve().parent for name in scripts] + ([Path.cwd()] if modules or code or notebooks else [])
+    folders = [Path(name).resolve().parent for name in scripts] + ([Path.cwd() / request["start"]] if modules or code or notebooks else [])
     if any(isinstance(node, ast.Call) and ast.unparse(node.func) == "sys.path.insert" for node in nodes):
         folders += [_import_root(Path(name), imported) for name in request.get("imports", [])]
     specs = {name: importlib.machinery.PathFinder.find_spec(name.partition(".")[0], list(map(str, folders))) for name in imported}

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from ._calls import Call, Function
 from ._errors import GridError, RiskError
-from ._files import OUTSIDE_FOLDER, Attachment, files_in
-from ._notice import evidence
+from ._files import OUTSIDE_FOLDER, Attachment, Place, files_in
+from ._notice import evidence, notice_of
 from ._risks import Evidence, Lack, Risks, evidence_of
 from ._scripts import Script
 from ._server import Event, Server
@@ -26,10 +26,12 @@ _JOIN_OR_SPLIT = re.compile(r"(split|partition|find|index)\('\\\\'|\+ '\\\\'|'\\
 class _Work:
     """What the calls of one version of a function get and run."""
 
-    folder: Path
+    place: Place
     shared: set[str] = field(default_factory=set)
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
+    texts: set[str] = field(default_factory=set)  # that may have the absolute path of the job's folder
+    absolute_path: str = ""  # at which the calls need that folder
     offered: tuple[str, ...] = ()  # the files that send_folder=True would add
     is_checked: bool = False  # The next two fields are up to date.
     lacks: list[Evidence] = field(default_factory=list)
@@ -38,7 +40,7 @@ class _Work:
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
 
     def size(self) -> int:
-        return len(self.shared) + len(self.per_call) + len(self.scripts)
+        return len(self.shared) + len(self.per_call) + len(self.scripts) + len(self.texts)
 
 
 class Review(NamedTuple):
@@ -56,15 +58,16 @@ class Unsent:
         self._work: dict[Hashable, _Work] = {}  # by folder, function and the versions of its scripts
         self._work_of: weakref.WeakKeyDictionary[Function, _Work] = weakref.WeakKeyDictionary()
 
-    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], offered: tuple[str, ...]) -> None:
+    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], offered: tuple[str, ...], texts: list[str]) -> None:
         own = {attachment for call in calls for attachment in call.arguments.attachments}
-        key = function.folder, function.name, frozenset(script.version for script in scripts)
+        key = (place := Place(function.folder, function.start)), function.name, frozenset(script.version for script in scripts)
         with self._lock:
-            work = self._work_of[function] = self._work[key] = self._work.get(key) or _Work(function.folder)
+            work = self._work_of[function] = self._work[key] = self._work.get(key) or _Work(place)
             before, work.offered = work.size(), offered
             work.shared.update(file_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(file_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
+            work.texts.update(texts)
             work.is_checked &= work.size() == before
 
     def files_arrived(self, names: list[str]) -> None:
@@ -80,6 +83,13 @@ class Unsent:
         with self._searching:
             errors = {work: self._risks.judge(work.lacks if work.is_checked else self._search(work)) for work in set(work_of.values())}
         return {function: error for function, work in work_of.items() if (error := errors[work])}
+
+    def absolute_path(self, functions: Iterable[Function]) -> str:
+        """Return the path at which some checked functions need their folder, or ""."""
+        paths = {self._work_of[function].absolute_path for function in functions} - {""}
+        if len(paths) > 1:
+            raise GridError(f"the calls use the absolute paths of several folders: {', '.join(sorted(paths))}\nhint: use an executor for each")
+        return max(paths, default="")
 
     def forget(self, function: Function) -> None:
         """Judge later calls of a function without its earlier ones, because the user may have repaired those."""
@@ -97,7 +107,8 @@ class Unsent:
             return Review([])
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
-            answer = self._server.ask_about("review", {"dir": str(function.folder), "written": names, "mentioned": mentioned, "stderr": stderr})
+            answer = self._server.ask_about("review", work.place.described() | {
+                "written": names, "mentioned": mentioned, "stderr": stderr, "absolute_path": work.absolute_path})
         except (OSError, GridError) as error:
             return Review([evidence("unknown", f"cannot check which files the calls lacked: {error}")])
         work.outputs.update({missing["name"] for missing in mentioned} - {missing["name"] for missing in answer.get("mentioned", ())})
@@ -114,16 +125,20 @@ class Unsent:
     def _search(self, work: _Work) -> list[Evidence]:
         with self._lock:
             size, scripts, shared, per_call = work.size(), sorted(work.scripts), list(work.shared), list(work.per_call)
-        found = self._server.ask_about("unsent", {
-            "dir": str(work.folder), "shared": shared, "per_unit": per_call, "variables": [*self._variables, "TZ"],
+            texts = list(work.texts)
+        answer = self._server.ask_about("unsent", work.place.described() | {
+            "values": texts, "shared": shared, "per_unit": per_call, "variables": [*self._variables, "TZ"],
             "scripts": [{"name": script.name, "text": script.text} for script in scripts],
             "set": [name for name, value in os.environ.items() if value], "leaves_windows": self._leaves_windows,
-        })["missing"]
+        })
+        found, notices, work.absolute_path = answer["missing"], list(map(notice_of, answer.get("notices", ()))), answer.get("absolute_path", "")
+        self._risks.notify(*(notice._replace(topic=notice.text) for notice in notices if not notice.name))
         lacks = [_lack_of(missing) for missing in found if "may_be_output" not in missing]
         if self._leaves_windows and any(not name.endswith(".py") for name in shared + per_call):
             lacks += [Lack("the backslash as a separator", f"in {script.name}", "spelling", "may-differ")
                       for script in scripts if _JOIN_OR_SPLIT.search(script.text)]
-        work.lacks, work.mentioned = evidence_of(lacks, work.offered), [m for m in found if "may_be_output" in m]
+        work.lacks = [*evidence_of(lacks, work.offered), *(notice for notice in notices if notice.name)]
+        work.mentioned = [m for m in found if "may_be_output" in m]
         with self._lock:
             work.is_checked = work.size() == size
         return work.lacks

@@ -152,7 +152,7 @@ class FakeServer:
             return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "line": line, "message": f"no {missing}"}])
         emit("checked", timeout_seconds=600, cores=1)
 
-    def submit(self, emit, requests, path, allow, accept_risks, cancel_on_exit, python):
+    def submit(self, emit, requests, path, allow, accept_risks, absolute_path, cancel_on_exit, python):
         if self.grid.refusals:
             return emit("error", kind=self.grid.refusals.popleft(), message="refused")
         job = FakeJob(shutil.copytree(Path(path).parent, Path(tempfile.mkdtemp(dir=self.grid.folder), "job")))

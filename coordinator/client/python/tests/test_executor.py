@@ -306,7 +306,7 @@ class Arguments(GridTest):
     def test_strings_are_never_rewritten(self):
         name = str(self.write("a.txt", "A"))
         grid = self.executor(accept_risks="missing:*")
-        self.assertEqual(grid.submit(lambda *names: (names, os.path.exists("a.txt")), name).result(TIMEOUT), ((name,), False))
+        self.assertEqual(grid.submit(lambda *names: (names, os.path.exists("a.txt")), name).result(TIMEOUT), ((name,), os.name != "nt"))
 
     def test_a_bound_object_or_a_hidden_link_sends_no_file(self):
         Path(".env").symlink_to(self.write("key.json", "K"))

@@ -93,6 +93,8 @@ type Report struct {
 	// Dir is where the results are. If Staged, that is a folder inside Options.Dir, whose old results stay.
 	Dir    string
 	Staged bool
+	// CollectDir is the folder into which the files go; see Exports.InRootOf.
+	CollectDir string
 	// Replaced is set if the results have replaced those of another job.
 	Replaced bool
 
@@ -188,8 +190,9 @@ func Run(ctx context.Context, source Source, o Options, h Hooks) (_ *Report, err
 	defer func() { finish(err) }()
 	if d.reviewer = newReviewer(d.description.Label, h, o.AcceptRisks); d.reviewer != nil {
 		defer d.finishReview()
+		d.options.Exports = o.InRootOf(d.reviewer.review)
 	}
-	if o.NoFolder {
+	if d.CollectDir = d.options.Collect; o.NoFolder {
 		err = d.withoutFolder(ctx)
 	} else {
 		err = d.throughFolder(ctx)

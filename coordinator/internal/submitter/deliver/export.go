@@ -85,14 +85,14 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 		Submitted:  d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
 		Protection: o.Protection, Temporary: o.Temporary, Except: o.uncollected(),
 	}
-	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
-		options.Submitted = time.Time{}
-	}
 	review := new(unsent.Review)
 	if d.reviewer != nil {
 		review = d.reviewer.review
 	}
-	options.Marks, options.Folders = review.Marks, review.Folders
+	if filepath.Clean(o.Collect) == "." || o.Collect == review.Dir { // The inputs are probably here, and a moved file keeps its old time.
+		options.Submitted = time.Time{}
+	}
+	options.Marks, options.Folders, options.Start = review.Marks, review.Folders, review.Start
 	if d.needsSync() {
 		options.Flush = d.hooks.Flush.Files
 	}
@@ -139,6 +139,19 @@ func (d *delivery) recordOutputs(dir string, outputs map[string]provenance.Outpu
 	if err := d.hooks.Written.RecordOutputs(dir, outputs, d.reviewer.review.Scope, d.reviewer.review.Marks...); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(notice.Infof("%v", err))
 	}
+}
+
+// InRootOf adapts the exports to a job whose units start in a subfolder, because the paths of its results start at the job's folder.
+// Collecting into that subfolder then returns each file to its place. Only this computer's own record of the job can widen the target.
+func (e *Exports) InRootOf(r *unsent.Review) Exports {
+	moved := *e
+	if r.Start != "" && e.From != "" {
+		moved.From = path.Join(r.Start, e.From)
+	}
+	if r.Start != "" && e.Collect != "" && provenance.Resolved(e.Collect) == filepath.Join(r.Dir, r.Start) {
+		moved.Collect = r.Dir
+	}
+	return moved
 }
 
 // uncollected returns the file of From if the folder is temporary. Every unit has a file of that name, and the table has their contents.

@@ -88,7 +88,7 @@ type complaint struct {
 func (r *reviewer) addStderr(subject string, status ledger.Status, stderr []byte, err error) {
 	var found []unsent.Missing
 	if status == ledger.Accepted {
-		found = unsent.ReportedMissing(r.review.Dir, stderr)
+		found = r.review.ReportedMissing(stderr)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

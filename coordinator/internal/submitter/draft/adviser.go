@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/risk"
@@ -54,7 +55,7 @@ var (
 )
 
 var unsendable = map[unsent.Kind]string{
-	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
+	unsent.Outside:   "the units see only the job's folder; --root FOLDER makes a folder above it the job's folder",
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here (make can use -B instead)",
 	unsent.Folder:    "create the folder in your script (mkdir -p), list it under folders in a job.yaml, or use --send-folder",
@@ -72,6 +73,8 @@ type Adviser struct {
 	// Group is that of a confidential job, File the path of its job.yaml, and Offered that of unsent.Review. All are optional.
 	Group, File string
 	Offered     []string
+	// Start is the job's Manifest.StartFolder, at which the paths in a remedy start.
+	Start string
 
 	advised  []unsent.Missing // the missing things whose remedy has been printed
 	untested []unsent.Missing // see Consider
@@ -181,11 +184,11 @@ func (a *Adviser) RemedyFor(missing []unsent.Missing) string {
 		case m.IsTooBroad(): // Such an input would include private files.
 			changes = []string{a.nameEachFile}
 		case a.lists[m.Kind] != "":
-			list, listed = a.lists[m.Kind], append(listed, strconv.Quote(m.Name))
+			list, listed = a.lists[m.Kind], append(listed, strconv.Quote(a.typed(m)))
 		case m.Kind == unsent.Variable:
 			flags = append(flags, "--env "+m.Name)
 		default:
-			flags = append(flags, a.inputFlag+" "+wording.QuotePath(m.Name))
+			flags = append(flags, a.inputFlag+" "+wording.QuotePath(a.typed(m)))
 		}
 	}
 	if len(listed) > 0 {
@@ -198,4 +201,12 @@ func (a *Adviser) RemedyFor(missing []unsent.Missing) string {
 		changes = append(changes, fmt.Sprintf("likewise up to %d more", more))
 	}
 	return strings.Join(changes, ", and ")
+}
+
+// typed returns a thing's name as the user writes it.
+func (a *Adviser) typed(m unsent.Missing) string {
+	if a.Start == "" || m.Kind == unsent.Variable {
+		return m.Name
+	}
+	return folders.Relative(a.Start, m.Name)
 }

@@ -16,7 +16,7 @@ var pythonForm = &Form{
 	lists:        map[unsent.Kind]string{unsent.File: "use inputs=[%s]", unsent.Variable: "use env=[%s]", disallowed: "use allow=[%s]"},
 	nameEachFile: "name the files in inputs=",
 	unsendable: map[unsent.Kind]string{
-		unsent.Outside:   "pass files outside the current folder as pathlib.Path arguments, with allow=",
+		unsent.Outside:   "make a folder above the job's folder with root=, or pass such files as pathlib.Path arguments, with allow=",
 		unsent.Spelling:  unsendable[unsent.Spelling],
 		unsent.Attribute: "files keep only their contents and executable bit; pass other attributes as arguments",
 		unsent.Folder:    "create the folder in the function, with os.makedirs(..., exist_ok=True)",

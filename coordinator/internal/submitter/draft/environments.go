@@ -52,7 +52,7 @@ func (d *Draft) pinPython() error {
 	if d.Spec.EnvironmentFile == "" {
 		return nil
 	}
-	installed, dir := "", d.Spec.Dir
+	installed, dir := "", d.Spec.StartDir()
 	if d.line != nil {
 		installed, dir = projectenv.Active("python3"), "."
 	}

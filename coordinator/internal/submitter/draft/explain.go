@@ -31,7 +31,7 @@ func ExplainFailure(spec *jobfile.Spec, stderr []byte) Advice {
 		return Advice{Cause: fmt.Sprintf("shared and large inputs are hard links in a unit: write %s -f, which is safe there", match[1])}
 	}
 	sent := sentFolders(spec)
-	for _, m := range unsent.ReportedMissing(spec.Dir, stderr) {
+	for _, m := range (&unsent.Review{Dir: spec.Dir, Start: spec.Job.StartFolder, AbsolutePath: spec.Job.AbsolutePath}).ReportedMissing(stderr) {
 		info, err := os.Stat(filepath.Join(spec.Dir, filepath.FromSlash(m.Name)))
 		switch dir := path.Dir(m.Name); {
 		case err != nil, m.Kind == unsent.Outside, sent[m.Name], slices.Contains(spec.Inputs, m.Name):

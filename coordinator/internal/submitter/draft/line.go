@@ -48,6 +48,8 @@ type Line struct {
 	PackagesDir     string
 	ReplacePackages bool
 	Backups         *undo.Backups // optional; saves the files that ReplacePackages overwrites
+
+	start string // see moveTo
 }
 
 // complete copies into the definition the functions that its scripts call.
@@ -76,7 +78,7 @@ func (l *Line) Listed() sent.Job {
 	j := sent.Job{Group: l.Definition.Group, Secrets: l.functionsWithPasswords(), Open: func(f sent.File) (fs.File, error) { return os.Open(f.Path) }}
 	for _, name := range l.Definition.Inputs {
 		info, err := os.Stat(name)
-		if cause, isKnown := l.Causes[name]; isKnown && err == nil && !info.IsDir() {
+		if cause, isKnown := l.Causes[path.Join(l.start, name)]; isKnown && err == nil && !info.IsDir() {
 			j.Files = append(j.Files, sent.File{Path: name, Reason: cause.Reason, Named: cause.Origin == jobfile.Named})
 		}
 	}
@@ -87,7 +89,7 @@ func (l *Line) Listed() sent.Job {
 func (l *Line) explain(f *sent.File, entry string) {
 	if cause, isKnown := l.Causes[f.Path]; isKnown && (cause.Origin != jobfile.Added || entry == f.Path) {
 		f.Reason, f.Named = cause.Reason, cause.Origin == jobfile.Named
-	} else if f.Path == l.PipedFile {
+	} else if l.PipedFile != "" && f.Path == path.Join(l.start, l.PipedFile) {
 		f.Path = "standard input"
 	}
 }

@@ -23,41 +23,58 @@ const (
 )
 
 // findUnsent returns the files of the job's folder and the variables of this process that the units will lack, and sets Review.
-func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
+func (d *Draft) findUnsent() ([]unsent.Missing, error) {
 	s, m := d.Spec, &d.Spec.Job
-	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
-	if m.SharesUnitFiles() {
-		j.Shared, j.PerUnit = slices.Concat(j.Shared, j.PerUnit), nil
+	if err := d.addZone(); err != nil {
+		return nil, err
 	}
-	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
-	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
-		if !strings.ContainsAny(output, "*?[") && output != "." {
-			j.Ignored = append(j.Ignored, output)
-		}
+	j, err := unsentJobOf(s)
+	if err != nil {
+		return nil, err
 	}
 	review := &unsent.Review{Offered: d.others.Unsent, Scope: d.others.Scope, SentFolders: sentFolders(s), SharesUnitFiles: m.SharesUnitFiles()}
-	review.Marks, review.Folders = s.Marks(), s.SelectedFolders
+	review.Marks, review.Folders, review.Start, review.AbsolutePath = s.Marks(), s.SelectedFolders, m.StartFolder, m.AbsolutePath
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, err
 	}
 	if d.line != nil { // They have a warning of their own.
 		j.Ignored = slices.Concat(j.Ignored, d.line.LabelFolders)
 	}
-	if err := d.addZone(); err != nil {
-		return nil, err
+	if m.IsNative() {
+		j.OnLocale = d.addLocale
 	}
-	j.Variables = unsent.Environment{}
+	if m.Combine != nil {
+		reviewCombine(s, review, &j)
+	}
+	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
+	d.Review, review.Command = review, d.commandLine()
+	d.markEarlierOutputs()
+	return unsent.Find(j, unsent.CurrentEnvironment()), nil
+}
+
+// unsentJobOf describes the files, variables and scripts of a job.
+func unsentJobOf(s *jobfile.Spec) (unsent.Job, error) {
+	m := &s.Job
+	j := unsent.Job{Dir: s.Dir, Start: m.StartFolder, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results), Variables: unsent.Environment{}}
+	if m.SharesUnitFiles() {
+		j.Shared, j.PerUnit = slices.Concat(j.Shared, j.PerUnit), nil
+	}
+	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
+	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
+		if !strings.ContainsAny(output, "*?[") && output != "." && output != m.StartFolder {
+			j.Ignored = append(j.Ignored, output)
+		}
+	}
 	for _, v := range m.Env {
 		j.Variables.Set(v.Name, v.Value)
 	}
 	if m.IsNative() {
 		j.Scripts, j.Arguments = commandsOf(s)
-		j.OnLocale = d.addLocale
 	}
 	for _, name := range s.Scripts {
 		head, err := smallfile.Head(filepath.Join(s.Dir, filepath.FromSlash(name)), calls.MaxScript)
 		if err != nil {
-			return nil, err
+			return j, err
 		}
 		text := string(head)
 		if strings.HasSuffix(name, "/bin/activate") { // It names its own folder, which units do not need.
@@ -72,13 +89,10 @@ func (d *Draft) findUnsent() (_ []unsent.Missing, err error) {
 			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
 		}
 	}
-	if m.Combine != nil {
-		reviewCombine(s, review, &j)
+	for i := 0; i < len(j.Scripts) && m.AbsolutePath != ""; i++ {
+		j.Scripts[i].Text = string(s.OwnPath.MadeRelative([]byte(j.Scripts[i].Text)))
 	}
-	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
-	d.Review, review.Command = review, d.commandLine()
-	d.markEarlierOutputs()
-	return unsent.Find(j, unsent.CurrentEnvironment()), nil
+	return j, nil
 }
 
 // commandsOf returns a job's command line and exported functions as scripts, and the arguments that differ between units.

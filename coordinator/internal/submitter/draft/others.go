@@ -51,9 +51,13 @@ func (d *Draft) chooseOtherFiles(ctx context.Context, loader *jobfile.Loader, o 
 	if (o.SkipUnsent || !job.Job.IsNative() && !isRestricted) && options.Send == nil {
 		return nil
 	}
+	tableSource := o.Folder.TableSource
+	if tableSource != "" {
+		tableSource = path.Join(job.Job.StartFolder, tableSource)
+	}
 	j := offer.Job{
-		Dir: job.Dir, UnitFiles: loader.UnitFiles(), Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
-		Exclude: func(name string) string { return d.exclusionOf(name, job, o.Folder.TableSource) },
+		Dir: job.Dir, Start: job.Job.StartFolder, UnitFiles: loader.UnitFiles(), Script: ownCodeOf(job), Group: job.Job.Group.NameOrEmpty(), Own: d.ownFiles(&job.Job, o),
+		Exclude: func(name string) string { return d.exclusionOf(name, job, tableSource) },
 		Reuses:  job.Job.Reuses(), IsLocal: o.Purpose == RunHere,
 	}
 	for source := range job.Sources(nil) {

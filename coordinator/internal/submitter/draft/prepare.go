@@ -53,6 +53,10 @@ type Options struct {
 	Notify  func(notice.Notice)
 	// Allow lists the folders into which links in the job's folder may lead.
 	Allow []string
+	// Root is that of jobfile.Options.
+	Root string
+	// AbsolutePath is the path at which the units of a job with SkipUnsent see its folder. It is optional; see JudgeOwnPath.
+	AbsolutePath string
 	// Accepted has the risks that the user has accepted. Ask asks about any other risks to results; see also Draft.Approve.
 	Accepted risk.Accepted
 	Ask      Ask
@@ -141,15 +145,18 @@ func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 	if err != nil {
 		return err
 	}
-	options := jobfile.Options{Allow: o.Allow}
+	options := jobfile.Options{Allow: o.Allow, Root: o.Root}
 	if d.line != nil {
 		options.Functions = d.line.Functions
 	}
-	loader, err := document.Load(options)
+	loader, err := d.loadInRoot(ctx, document, options, o)
 	if err != nil {
 		return err
 	}
 	defer loader.Close()
+	if d.Adviser.Start = loader.Spec().Job.StartFolder; d.line != nil {
+		d.line.moveTo(d.Adviser.Start)
+	}
 	if err := d.chooseOtherFiles(ctx, loader, o); err != nil {
 		return err
 	}
@@ -162,7 +169,7 @@ func (d *Draft) load(ctx context.Context, source Source, o *Options) error {
 	for _, v := range env {
 		d.Spec.Job.Env = manifest.SetVariable(d.Spec.Job.Env, v)
 	}
-	return d.checkLimits()
+	return cmp.Or(d.checkLimits(), d.provideOwnPath(o))
 }
 
 // checkLimits finds the problems that package jobfile cannot know.

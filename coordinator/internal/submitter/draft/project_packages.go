@@ -19,7 +19,7 @@ import (
 // findProjectFile returns the file of packages that a line falls back on, or "".
 func (d *Draft) findProjectFile() string {
 	if slices.ContainsFunc(d.Spec.Followed.Calls, calls.Call.RunsActivePython) || d.line.SuggestsPython {
-		return findEnvironmentFile()
+		return d.findEnvironmentFile()
 	}
 	return ""
 }
@@ -44,7 +44,7 @@ func (d *Draft) reportPrograms(notify func(notice.Notice)) {
 			notify(notice.OtherProgram.About(name).Newf("%s works only on this computer", name).WithHint("activate its environment, and write python instead"))
 		}
 	}
-	if doubt := d.Spec.Followed.Doubt; doubt != "" && d.findProjectFile() == "" && c.hasOwnPackages() {
+	if doubt := d.Spec.Followed.Doubt; doubt != "" && d.findProjectFile() == "" && d.hasOwnPackages() {
 		notify(notice.Unknown.Newf("cannot tell which packages %s needs: list them with -p or --environment", doubt))
 	}
 }
@@ -54,7 +54,7 @@ func (d *Draft) reportPrograms(notify func(notice.Notice)) {
 func (d *Draft) uncalledPythonWarning(files []sent.File) string {
 	c, list := &d.software, d.Spec.Followed
 	isPython := func(c calls.Call) bool { return c.Language == calls.Python || software.RunsAnyModule(c.Program) }
-	if len(c.programs) == 0 || c.projectFile != "" || list.Doubt != "" || slices.ContainsFunc(list.Calls, isPython) || !c.hasOwnPackages() {
+	if len(c.programs) == 0 || c.projectFile != "" || list.Doubt != "" || slices.ContainsFunc(list.Calls, isPython) || !d.hasOwnPackages() {
 		return ""
 	}
 	for _, f := range files {
@@ -66,13 +66,17 @@ func (d *Draft) uncalledPythonWarning(files []sent.File) string {
 }
 
 // hasOwnPackages reports whether the user has an active environment, or the project lists packages.
-func (c *softwareChoice) hasOwnPackages() bool {
-	return pythonenv.Active(cmp.Or(software.PythonOf(c.programs), "python3")) != nil || findEnvironmentFile() != ""
+func (d *Draft) hasOwnPackages() bool {
+	return pythonenv.Active(cmp.Or(software.PythonOf(d.software.programs), "python3")) != nil || d.findEnvironmentFile() != ""
 }
 
-// findEnvironmentFile returns the project's first file that lists packages, or "".
-func findEnvironmentFile() string {
-	for _, name := range []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"} {
+// findEnvironmentFile returns the first file that lists packages in the current folder or else in the root, or "".
+func (d *Draft) findEnvironmentFile() string {
+	names := []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"}
+	for _, name := range names {
+		names = append(names, folders.Relative(d.Spec.Job.StartFolder, name))
+	}
+	for _, name := range names {
 		// If the file is too large or cannot be read, loading the job reports why.
 		if info, err := os.Stat(name); err != nil {
 			continue

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -106,7 +105,7 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 	line := cmp.Or(d.line, &Line{PackagesDir: ".gridctl-" + d.Spec.Job.Name + "-packages"})
 	dir, list, local := line.PackagesDir, line.Definition.Packages, line.PackagesDir
 	if d.line == nil { // The folder has the copies of an earlier submission.
-		local = filepath.Join(d.Spec.Dir, dir)
+		local = filepath.Join(d.Spec.StartDir(), dir)
 		if err := os.RemoveAll(local); err != nil {
 			return err
 		}
@@ -114,13 +113,13 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 	if _, err := os.Lstat(local); err == nil && choice.Python.HasFiles() && !line.ReplacePackages {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", dir), "--replace overwrites it")
 	}
-	if d.software.dir = dir; list.Environment == jobfile.ActiveEnvironment {
+	if d.software.dir = path.Join(d.Spec.Job.StartFolder, dir); list.Environment == jobfile.ActiveEnvironment {
 		list.Environment = ""
 	}
 	d.software.before, d.software.wheels = d.Spec, map[string]pythonenv.Wheel{}
 	d.files = d.sentFiles(nil)
 	for _, wheel := range choice.Python.Wheels {
-		d.software.wheels[path.Join(dir, wheel.Name)] = wheel
+		d.software.wheels[path.Join(d.software.dir, wheel.Name)], list.Wheels = wheel, append(list.Wheels, path.Join(dir, wheel.Name))
 		d.files = append(d.files, contentsOf(wheel)...)
 	}
 	if purpose == Save { // A job that was saved earlier may name these files, so a refusal must leave them as they are.
@@ -131,7 +130,8 @@ func (d *Draft) useChoice(choice software.Choice, purpose Purpose) error {
 	if err := choice.Python.Write(local, cmp.Or(line.Backups, &undo.Backups{})); err != nil {
 		return err
 	}
-	if list.Specs, list.Wheels = append(list.Specs, choice.Packages...), slices.Sorted(maps.Keys(d.software.wheels)); len(choice.Python.Pins) > 0 {
+	slices.Sort(list.Wheels)
+	if list.Specs = append(list.Specs, choice.Packages...); len(choice.Python.Pins) > 0 {
 		list.Environment = path.Join(dir, pythonenv.RequirementsFile)
 	}
 	return d.usePackages(list)

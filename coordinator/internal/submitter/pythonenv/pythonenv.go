@@ -79,7 +79,8 @@ func DirOf(interpreter string) string {
 
 // Sources lists the Python code of a job. Paths are relative to Dir.
 type Sources struct {
-	Dir     string   `json:"-"` // empty means the current folder
+	Dir     string   `json:"-"`     // empty means the current folder
+	Start   string   `json:"start"` // the subfolder in which the commands start, or ""
 	Scripts []string `json:"scripts,omitempty"`
 	Imports []string `json:"imports,omitempty"` // the files of the local modules that are sent
 	Modules []string `json:"modules,omitempty"` // after -m

@@ -16,7 +16,7 @@ func (h *handle) collect(start header) (collectEvent, error) {
 		return collectEvent{}, err
 	}
 	_, savedBefore := h.server.backups.Saved()
-	o := userfolder.Options{Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]provenance.Output{}}
+	o := userfolder.Options{Start: h.Start, Replace: h.Replace, Trusted: h.Trusted, Flush: h.flushOrQueue, Outputs: map[string]provenance.Output{}}
 	place, recorded := outputPlace{h.Into, h.Scope}, provenance.UserStore().Outputs(h.Into)
 	o.MayUpdate = func(_ uint64, name string, content jobs.Digest) bool {
 		return slices.Contains(h.Had, name) && h.server.hasDelivered(place, recorded, name, content)

@@ -5,12 +5,20 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/draft/companions"
+	"idlegrid/coordinator/internal/submitter/draft/folders"
+	"idlegrid/coordinator/internal/submitter/draft/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/draft/winpath"
 	"idlegrid/jobs"
+	"idlegrid/jobs/jobdir"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/notice"
 )
 
@@ -22,8 +30,7 @@ func (h *handle) answer() (any, error) {
 		companions, err := companionsIn(h.Path)
 		return companionsEvent{start, companions}, err
 	case requestUnsent:
-		missing, err := findUnsent(h.Path)
-		return unsentEvent{start, lacksOf(missing)}, err
+		return findUnsent(start, h.Path)
 	case requestReview:
 		return reviewUnit(start, h.Path)
 	case requestFolders:
@@ -56,6 +63,7 @@ func companionsIn(dir string) (map[string][]string, error) {
 // work describes a client's units. It is in a file, because it may be larger than a request.
 type work struct {
 	Dir       string          `json:"dir"`
+	Start     string          `json:"start"` // the subfolder of Dir in which the units start, or ""
 	Shared    []string        `json:"shared"`
 	PerUnit   []string        `json:"per_unit"`
 	Scripts   []unsent.Script `json:"scripts"`
@@ -64,13 +72,14 @@ type work struct {
 	// LeavesWindows is set if the client runs on Windows, and its units may run on Linux.
 	LeavesWindows bool `json:"leaves_windows"`
 
-	// Values are the strings among the units' arguments, for the request folders.
+	// Values are the strings among the units' arguments. The request unsent needs only those with the absolute path of Dir.
 	Values []string `json:"values"`
 
 	// The fields below describe one unit's result, for a review.
-	Stderr    string           `json:"stderr"`
-	Written   []string         `json:"written"`
-	Mentioned []unsent.Missing `json:"mentioned"`
+	AbsolutePath string           `json:"absolute_path"`
+	Stderr       string           `json:"stderr"`
+	Written      []string         `json:"written"`
+	Mentioned    []unsent.Missing `json:"mentioned"`
 }
 
 // readDescription decodes the JSON file that a request names.
@@ -94,26 +103,54 @@ func (w *work) checkDir(path string) error {
 	if w.Dir == "" {
 		return jobs.Errorf(jobs.Invalid, `cannot read the description %s: it needs the field "dir"`, path)
 	}
-	return nil
+	_, _, err := offer.Root(w.Dir, filepath.Join(w.Dir, w.Start))
+	return err
 }
 
-func findUnsent(path string) ([]unsent.Missing, error) {
+func findUnsent(start header, path string) (unsentEvent, error) {
 	w, err := readWork(path)
 	if err != nil {
-		return nil, err
+		return unsentEvent{}, err
+	}
+	dir, err := jobdir.Open(w.Dir, nil)
+	if err != nil {
+		return unsentEvent{}, err
+	}
+	defer dir.Close()
+	e, own := unsentEvent{header: start}, jobfile.OwnPathOf(w.Dir, w.Start, filepath.Join(w.Dir, w.Start))
+	for _, script := range w.Scripts {
+		if strings.HasSuffix(script.Name, ".py") { // A module may come from another folder.
+			w.Values = append(w.Values, script.Text)
+		}
+	}
+	for _, n := range draft.JudgeOwnPath(own, dir, "a call", w.Values, slices.Concat(w.Shared, w.PerUnit), e.mount) {
+		e.Notices = append(e.Notices, partsOf(n))
+	}
+	for i := 0; i < len(w.Scripts) && e.AbsolutePath != ""; i++ {
+		w.Scripts[i].Text = string(own.MadeRelative([]byte(w.Scripts[i].Text)))
 	}
 	job := unsent.Job{
-		Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables),
+		Dir: w.Dir, Start: w.Start, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables),
 		RunsOnLinux: w.LeavesWindows, IgnoresCase: w.LeavesWindows, GetsPaths: true,
 	}
-	return unsent.Find(job, withValues(w.Set)), nil
+	e.Missing = w.lacksOf(unsent.Find(job, withValues(w.Set)))
+	return e, nil
 }
 
-func lacksOf(missing []unsent.Missing) []draft.Lack {
+func (e *unsentEvent) mount(path string) bool {
+	if manifest.CanMountAt(path) {
+		e.AbsolutePath = path
+	}
+	return e.AbsolutePath != ""
+}
+
+func (w *work) lacksOf(missing []unsent.Missing) []draft.Lack {
 	lacks := make([]draft.Lack, len(missing))
 	for i, m := range missing {
 		lacks[i] = draft.Lack{Missing: m, Topic: m.Risk().Name}
-		if m.Kind == unsent.Spelling { // Python users accept the risk under the relative glob, which needs no raw string.
+		if m.Kind == unsent.File && w.Start != "" {
+			lacks[i].Value = folders.Relative(w.Start, m.Name)
+		} else if m.Kind == unsent.Spelling { // Python users accept the risk under the relative glob, which needs no raw string.
 			lacks[i].Topic = notice.MissingFile.About(winpath.Appended(m.Name)).Name
 		}
 	}
@@ -126,9 +163,9 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	if err != nil {
 		return reviewEvent{}, err
 	}
-	review := unsent.Review{Mentioned: unit.Mentioned}
+	review := unsent.Review{Dir: unit.Dir, Start: unit.Start, AbsolutePath: unit.AbsolutePath, Mentioned: unit.Mentioned}
 	review.Add(unit.Written)
-	return reviewEvent{start, review.Mentioned, lacksOf(unsent.ReportedMissing(unit.Dir, []byte(unit.Stderr)))}, nil
+	return reviewEvent{start, review.Mentioned, unit.lacksOf(review.ReportedMissing([]byte(unit.Stderr)))}, nil
 }
 
 // withValues gives the client's variables the values that they had when it started this process. It may have set

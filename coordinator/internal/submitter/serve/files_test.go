@@ -82,7 +82,7 @@ func TestRisksOfWindowsPathsHaveSlashes(t *testing.T) {
 	for name, want := range map[string]string{
 		`data\*.csv`: "data/*.csv", `.\a.csv`: "a.csv", `*\a.csv`: "a.csv", `\a.csv`: "a.csv", "*/A.csv": "A.csv", "Data/": "Data",
 	} {
-		if got := lacksOf([]unsent.Missing{{Kind: unsent.Spelling, Name: name}})[0].Topic; got != "missing:"+want {
+		if got := new(work).lacksOf([]unsent.Missing{{Kind: unsent.Spelling, Name: name}})[0].Topic; got != "missing:"+want {
 			t.Errorf("%s: got %s, want missing:%s", name, got, want)
 		}
 	}

@@ -12,7 +12,7 @@ func selectFolders(start header, path string) (foldersEvent, error) {
 	if err != nil {
 		return foldersEvent{}, err
 	}
-	job := folders.Job{FS: os.DirFS(w.Dir), Values: [][]string{w.Values}, RunsPartlyAtHome: true, Room: folders.MaxBytes}
+	job := folders.Job{FS: os.DirFS(w.Dir), Start: w.Start, Values: [][]string{w.Values}, RunsPartlyAtHome: true, Room: folders.MaxBytes}
 	for _, script := range w.Scripts {
 		job.Scripts = append(job.Scripts, folders.Code{Text: script.Text})
 	}

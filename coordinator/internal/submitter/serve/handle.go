@@ -145,7 +145,9 @@ func (h *handle) start(ctx context.Context) (servedJob, error) {
 // load checks the job.yaml, and solves and downloads its packages.
 func (h *handle) load(ctx context.Context) (*draft.Draft, error) {
 	accepted := risk.Accepted{Names: h.AcceptRisks, Option: "accept_risks"}
-	return draft.Prepare(ctx, draft.Source{Path: h.Path}, draft.Options{Notify: h.notify, Allow: h.Allow, Accepted: accepted, SkipUnsent: true})
+	return draft.Prepare(ctx, draft.Source{Path: h.Path}, draft.Options{
+		Notify: h.notify, Allow: h.Allow, AbsolutePath: h.AbsolutePath, Accepted: accepted, SkipUnsent: true,
+	})
 }
 
 // follow sends the job's results, and then the done event.

@@ -64,7 +64,7 @@ func chooseOtherFiles(ctx context.Context, path string, o offer.Options) (offerE
 		o.Terminal = client
 	}
 	choice, err := offer.Choose(ctx, offer.Job{
-		Dir: r.Dir, Sent: slices.Concat(r.Shared, r.PerUnit), UnitFiles: r.PerUnit, Own: draft.Existing(r.Own...), Script: r.Script, Group: r.Group,
+		Dir: r.Dir, Start: r.Start, Sent: slices.Concat(r.Shared, r.PerUnit), UnitFiles: r.PerUnit, Own: draft.Existing(r.Own...), Script: r.Script, Group: r.Group,
 		IsLocal: r.Local,
 	}, o)
 	e := offerEvent{

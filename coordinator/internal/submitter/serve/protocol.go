@@ -56,11 +56,13 @@ type request struct {
 	ID           string   `json:"id"`
 	Path         string   `json:"path"`
 	Allow        []string `json:"allow"`
+	AbsolutePath string   `json:"absolute_path"`
 	AcceptRisks  []string `json:"accept_risks"`
 	CancelOnExit bool     `json:"cancel_on_exit"`
 	Python       bool     `json:"python"`
 	Job          string   `json:"job"`
 	Into         string   `json:"into"`
+	Start        string   `json:"start"`
 	Replace      bool     `json:"replace"`
 	Trusted      bool     `json:"trusted"`
 	Now          bool     `json:"now"`
@@ -242,6 +244,9 @@ type companionsEvent struct {
 type unsentEvent struct {
 	header
 	Missing []draft.Lack `json:"missing"`
+	// AbsolutePath is the value for the request submit. Notices concern it.
+	AbsolutePath string        `json:"absolute_path,omitempty"`
+	Notices      []noticeParts `json:"notices,omitempty"`
 }
 
 type reviewEvent struct {

@@ -20,7 +20,7 @@ func RunsAnyModule(name string) bool {
 
 // PythonSources returns the Python code that a job runs. arguments has the files that a command line names.
 func PythonSources(spec *jobfile.Spec, arguments map[string]bool) pythonenv.Sources {
-	sources, isRun := pythonenv.Sources{Dir: spec.Dir, Inputs: spec.Inputs}, map[string]bool{}
+	sources, isRun := pythonenv.Sources{Dir: spec.Dir, Start: spec.Job.StartFolder, Inputs: spec.Inputs}, map[string]bool{}
 	var runsAnyModule bool
 	for _, call := range spec.Followed.Calls {
 		switch {

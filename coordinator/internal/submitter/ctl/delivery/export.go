@@ -22,7 +22,11 @@ func (d *delivery) exportsText() string {
 		written = append(written, d.Options.Table)
 	}
 	if c := d.Collected; c != nil && c.Files > 0 {
-		written = append(written, program.Count(c.Files, "file")+" in the current folder")
+		place := d.CollectDir
+		if place == "." {
+			place = "the current folder"
+		}
+		written = append(written, program.Count(c.Files, "file")+" in "+place)
 	}
 	if len(written) == 0 {
 		return ""
@@ -47,7 +51,7 @@ func (d *delivery) showExports() {
 	}
 	if c := d.Collected; c != nil {
 		if !isNamed && (c.Files > 0 || !d.Options.Temporary) {
-			d.con.Infof("collected %s in %s", program.Count(c.Files, "file"), d.Options.Collect)
+			d.con.Infof("collected %s in %s", program.Count(c.Files, "file"), d.CollectDir)
 		}
 		d.showCollected(*c)
 	}
@@ -69,7 +73,7 @@ func showTableChanges(con *console.Console, c table.Changes) {
 }
 
 func (d *delivery) showCollected(c userfolder.Collected) {
-	dir := d.Options.Collect
+	dir := d.CollectDir
 	if c.Removed > 0 {
 		d.con.Infof("removed %s that only the earlier results had from %s", program.Count(c.Removed, "file"), dir)
 	}
@@ -99,7 +103,7 @@ func (d *delivery) explainExport(err error) error {
 		return err
 	}
 	withheld := d.Collected.Withheld
-	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", program.Count(len(withheld), "file"), d.Options.Collect, d.Dir)
+	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", program.Count(len(withheld), "file"), d.CollectDir, d.Dir)
 	replacing := d.Options
 	replacing.Replace = true
 	purpose := "to overwrite the existing files"

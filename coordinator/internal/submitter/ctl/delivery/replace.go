@@ -30,7 +30,7 @@ func (o *Options) CheckClashes(ctx context.Context, con *console.Console, d *dra
 	if o.Collect == "" {
 		return nil
 	}
-	for _, e := range d.EarlierOutputs(o.Collect) {
+	for _, e := range d.EarlierOutputs(o.InRootOf(d.Review).Collect) {
 		if !e.IsUnchanged || !slices.Contains(d.Spec.Inputs, e.Path) && !slices.Contains(d.Spec.UnitInputs, e.Path) {
 			_, err := o.askToReplace(ctx, con, fmt.Sprintf("the job may overwrite earlier results that you have changed, or that its units do not get, such as %.200q", e.Path))
 			return err

@@ -37,6 +37,7 @@ import (
 type Source struct {
 	draft.Source
 	Allow, Env []string
+	Root       string
 	Accepted   risk.Accepted
 	SendFolder *bool // nil without --send-folder
 	// Results and Joblog are the destinations of the command's output, which are never sent with the folder.
@@ -71,6 +72,8 @@ func (s *Source) AddFileFlags(cmd *cobra.Command) {
 // AddContentFlags adds the flags that affect the job's contents.
 func (s *Source) AddContentFlags(cmd *cobra.Command) {
 	cmdline.AllowFlag(cmd, &s.Allow)
+	cmd.Flags().StringVar(&s.Root, "root", "", "use this higher `FOLDER` as the job's folder, so that units can reach paths such as ../data")
+	cmdline.Must(cmd.MarkFlagDirname("root"))
 	cmd.Flags().StringArrayVar(&s.Env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
 	cmd.Flags().StringArrayVar(&s.Accepted.Names, risk.Flag, nil, "go on despite the risk with this `NAME`, such as missing:.env, or a file that looks private; may be repeated")
 	cmd.Flags().BoolFunc("send-folder", "also send the folder's other files, except hidden and private ones; =false runs without them",
@@ -85,10 +88,14 @@ func (s *Source) AddContentFlags(cmd *cobra.Command) {
 
 // Arguments returns the words with which another command can load the same job.yaml.
 func (s *Source) Arguments() string {
-	if s.Path == draft.Stdin {
-		return "-f -" + cmdline.AllowArguments(s.Allow)
+	flags := cmdline.AllowArguments(s.Allow)
+	if s.Root != "" {
+		flags += " --root " + wording.QuotePath(s.Root)
 	}
-	return wording.QuotePath(s.Path) + cmdline.AllowArguments(s.Allow)
+	if s.Path == draft.Stdin {
+		return "-f -" + flags
+	}
+	return wording.QuotePath(s.Path) + flags
 }
 
 // Built is a draft whose files are hashed. Its manifest is never signed or submitted.
@@ -115,7 +122,7 @@ func Build(ctx context.Context, con *console.Console, login *logins.Login, s Sou
 // Prepare returns a job's draft. It asks about the folder's other files only if the job is to run.
 func Prepare(ctx context.Context, con *console.Console, login *logins.Login, s Source, purpose draft.Purpose) (*draft.Draft, error) {
 	s.Stdin = con.Stdin
-	o := draft.Options{Purpose: purpose, Notify: con.Notify, Allow: s.Allow, Accepted: s.Accepted, Env: s.Env, CountPrograms: countOnGrid(ctx, login)}
+	o := draft.Options{Purpose: purpose, Notify: con.Notify, Allow: s.Allow, Root: s.Root, Accepted: s.Accepted, Env: s.Env, CountPrograms: countOnGrid(ctx, login)}
 	if s.Local {
 		o.CountPrograms = countHere
 	}

@@ -293,6 +293,9 @@ func saveJob(ctx context.Context, con *console.Console, login *logins.Login, o p
 	}
 	o.export.Collect = "."
 	flags := cmdline.AllowArguments(o.source.Allow) + o.source.Accepted.Arguments() + delivery.ExportArguments(o.export)
+	if !hasProblems && loaded.Spec.Job.StartFolder != "" {
+		flags += draft.RootArgument(loaded.Spec.Dir)
+	}
 	con.Infof("wrote %s, which you can run with: gridctl submit %[1]s --wait%s", wording.QuotePath(o.save), flags)
 	if hasProblems {
 		con.Warn("the saved job cannot run yet, and may lack packages: " + problems.Error())

@@ -121,6 +121,10 @@ type Job struct {
 	// Values returns a unit's value for each Placeholder.
 	Values func(unit uint64) []string
 
+	// Start is the subfolder in which the command starts, or "". OwnPaths has the absolute paths of the job's folder.
+	Start    string
+	OwnPaths []string
+
 	IsFile func(name string) bool
 	// Read returns the start of a file: more than MaxScript bytes, if it has them.
 	Read func(name string) ([]byte, error)

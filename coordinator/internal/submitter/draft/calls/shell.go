@@ -155,7 +155,12 @@ func (r *reader) absolute(name string, f *folder, resolve func(string) string) s
 	case isUnknown(name) || f != nil && isRelative():
 		return Unknown
 	case isRelative():
-		name = jobFolder + "/" + name
+		return path.Join(jobFolder, r.job.Start, name)
+	}
+	for _, own := range r.job.OwnPaths {
+		if rest, isInside := strings.CutPrefix(path.Clean(name)+"/", own+"/"); isInside {
+			return path.Join(jobFolder, rest)
+		}
 	}
 	return path.Clean(name)
 }

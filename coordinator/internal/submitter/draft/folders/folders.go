@@ -37,7 +37,8 @@ const (
 
 // Job describes a job for Select. Only FS and Room are required.
 type Job struct {
-	FS      fs.FS // the job's folder
+	FS      fs.FS  // the job's folder
+	Start   string // see manifest.Manifest.StartFolder
 	Command Code
 	Scripts []Code
 	Values  [][]string // of the units' parameters
@@ -95,6 +96,9 @@ func LimitWarning(omitted string) string {
 // Select returns the folders that the units of a job get without their files.
 func Select(j Job) Selection {
 	s := &selector{Job: j, isNamed: map[string]bool{}, queue: []candidate{{Folder: Folder{Path: "."}, isInCode: true}}}
+	for dir := j.Start; dir != "" && dir != "."; dir = path.Dir(dir) { // A path may start in any of them.
+		s.queue = append(s.queue, candidate{Folder: Folder{Path: dir}, isInCode: true})
+	}
 	if s.DeliveryOf == nil {
 		s.DeliveryOf = func(string) Delivery { return Untouched }
 	}
@@ -158,7 +162,7 @@ func (s *selector) visit(parent candidate) {
 	slices.SortFunc(subfolders, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, e := range subfolders {
 		switch c, ok := s.examine(parent, e); {
-		case !ok:
+		case !ok, strings.HasPrefix(s.Start+"/", c.Path+"/"):
 		case !s.staysAbsent(c):
 			s.add(c)
 		case c.isInCode: // After mkdir -p res, a script may still expect the subfolders of res.
@@ -213,7 +217,7 @@ func (s *selector) staysAbsent(c candidate) bool {
 	switch {
 	case s.HasInputs[c.Path], s.isNamed[c.Path], s.RunsPartlyAtHome && c.isInCode:
 		return false
-	case m.creatingOf(name)&created != 0, (mayBeMeant || !c.isInCode || c.Path != name) && s.DeliveryOf(c.Path) == Created:
+	case m.creatingOf(name)&created != 0, (mayBeMeant || !c.isInCode || c.Path != name && c.Path != path.Join(s.Start, name)) && s.DeliveryOf(c.Path) == Created:
 		return true
 	case !mayBeMeant, c.isInCode && m.uses[name]&assigned == 0:
 		return false

@@ -32,3 +32,14 @@ func ParentsOf(files ...iter.Seq[string]) map[string]bool {
 	}
 	return found
 }
+
+// Relative returns the path that leads from a start folder, which may be "", to a clean path. Both are relative to the job's folder.
+func Relative(start, name string) string {
+	up := ""
+	for ; start != "" && start != "."; start, up = path.Dir(start), up+"../" {
+		if rest, isInside := strings.CutPrefix(name+"/", start+"/"); isInside {
+			return path.Clean(up + rest)
+		}
+	}
+	return path.Clean(up + name)
+}

@@ -11,7 +11,6 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/jobs"
-	"idlegrid/jobs/jobdir"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/yamlfile"
 )
@@ -113,7 +112,7 @@ func (l *commandLoader) commandWords(fields map[string]yamlfile.Field) (words []
 		l.Wrong(f, "is empty", "write command: python my-script.py")
 	case strings.Contains(words[0], "="):
 		l.Wrong(f, "starts with a variable assignment", "set variables with env: {NAME: value}")
-	case strings.Contains(words[0], " ") && len(manifest.Placeholders(words[0])) == 0 && !path.IsAbs(words[0]) && l.dir.Check(words[0]) != nil:
+	case strings.Contains(words[0], " ") && len(manifest.Placeholders(words[0])) == 0 && !path.IsAbs(words[0]) && l.dir.Check(l.inJobFolder(words[0])) != nil:
 		l.Wrong(f, fmt.Sprintf("names the program %q, which does not exist", yamlfile.Clip(words[0])), "separate the words of a list by commas")
 	default:
 		return words
@@ -124,7 +123,7 @@ func (l *commandLoader) commandWords(fields map[string]yamlfile.Field) (words []
 // shipCommand adds the executable or script that a command starts to the inputs. It rewrites the bare name of a shipped
 // executable to ./name, so that agents do not search their PATH for it.
 func (l *commandLoader) shipCommand(f yamlfile.Field, words []string) {
-	if name := words[0]; !strings.Contains(name, "/") && (calls.HasScriptExtension(name) || l.dir.Check(name) == nil) {
+	if name := words[0]; !strings.Contains(name, "/") && (calls.HasScriptExtension(name) || l.dir.Check(l.inJobFolder(name)) == nil) {
 		words[0] = "./" + name
 	}
 	if strings.Contains(words[0], "/") && !path.IsAbs(words[0]) {
@@ -137,7 +136,7 @@ func (l *commandLoader) shipCommand(f yamlfile.Field, words []string) {
 }
 
 func (l *commandLoader) ship(f yamlfile.Field, word string, executable bool) {
-	name, err := jobdir.CleanPath(word)
+	name, err := l.cleanPath(word)
 	if err == nil && l.files.isPathTemplate(name) {
 		l.templates.unitInput(pathTemplate{template: template{f, name}, oneFile: true, executable: executable})
 		return

@@ -23,6 +23,9 @@ type Document struct {
 	body ast.Node
 }
 
+// Dir returns the folder at which the job's paths start.
+func (d *Document) Dir() string { return d.dir }
+
 // ReadFile reads the job.yaml at a path. Its error is of type yamlfile.Problems.
 func ReadFile(path string) (*Document, error) {
 	f, err := os.Open(path)

@@ -36,7 +36,7 @@ type emptyFolder struct {
 // load reads the key folders. The job gets the folders that job.yaml names, and those that package folders selects.
 func (l *folderLoader) load(f yamlfile.Field, others []string) {
 	deliveries, marks := provenance.UserStore().Deliveries(l.spec.Dir), sync.OnceValue(l.spec.Marks)
-	job := folders.Job{FS: l.dir.FS(), AddsEmptyOnes: true, Others: others}
+	job := folders.Job{FS: l.dir.FS(), Start: l.spec.Job.StartFolder, AddsEmptyOnes: true, Others: others}
 	job.DeliveryOf = func(name string) folders.Delivery { return deliveries.Of(name).For(marks()) }
 	for _, item := range l.oneOrMany(f) {
 		if name, ok := l.path(item); ok && l.requireNative(item) && l.checkFolderName(item, name) {

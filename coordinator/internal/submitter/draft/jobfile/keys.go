@@ -3,6 +3,7 @@ package jobfile
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"path/filepath"
 
 	"github.com/goccy/go-yaml/ast"
@@ -52,13 +53,24 @@ func (l *keyReader) path(f yamlfile.Field) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	clean, err := jobdir.CleanPath(text)
+	clean, err := l.cleanPath(text)
 	if err != nil {
 		l.fault(f, text, err)
 		return "", false
 	}
 	return clean, true
 }
+
+// cleanPath checks a path that starts where the units do, and makes it relative to the job's folder.
+func (l *keyReader) cleanPath(text string) (string, error) {
+	if start := l.spec.Job.StartFolder; start != "" && text != "" && !path.IsAbs(text) {
+		text = start + "/" + text
+	}
+	return jobdir.CleanPath(text)
+}
+
+// inJobFolder is cleanPath without the check.
+func (l *keyReader) inJobFolder(name string) string { return path.Join(l.spec.Job.StartFolder, name) }
 
 // oneOrMany returns the items of an optional list. A single text is a list of one.
 func (l *keyReader) oneOrMany(f yamlfile.Field) []yamlfile.Field {

@@ -17,14 +17,17 @@
 package jobfile
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/jobdir"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/upload"
 	"idlegrid/jobs/yamlfile"
@@ -34,6 +37,8 @@ import (
 type Options struct {
 	// Allow lists the folders into which links in the job's folder may lead. Relative paths start at the current folder.
 	Allow []string
+	// Root is a folder above the document's that becomes the job's folder, or "". The document's paths still start at its own.
+	Root string
 	// Functions has exported functions of bash, by their variables. Those that the job's scripts call are added to its variables.
 	Functions map[string]string
 }
@@ -50,18 +55,21 @@ type Loader struct {
 // Load checks the job's keys, and everything that they name. Its error is of type yamlfile.Problems. The caller must close the Loader.
 func (d *Document) Load(o Options) (*Loader, error) {
 	var dir *jobdir.Dir
+	root, start, rootErr := offer.Root(o.Root, d.dir)
 	allowed, err := jobdir.Allow(o.Allow)
-	if err == nil {
-		dir, err = jobdir.Open(d.dir, allowed)
+	if err = cmp.Or(rootErr, err); err == nil {
+		dir, err = jobdir.Open(root, allowed)
 	}
 	if err != nil {
-		return nil, yamlfile.Problems{{File: d.name, Message: err.Error()}}
+		return nil, yamlfile.Problems{{File: d.name, Message: err.Error(), Hint: jobs.HintOf(err)}}
 	}
 	keys := &keyReader{Reader: &yamlfile.Reader{File: d.name}, top: yamlfile.Field{Node: d.body}, dir: dir, table: &manifest.Table{}, spec: &Spec{
 		Recipe: upload.Recipe{
-			Dir: d.dir, Allowed: allowed, Sizes: map[string]int64{}, Checked: map[string]jobs.Digest{}, Executable: map[string]bool{},
+			Job: manifest.Manifest{StartFolder: start},
+			Dir: root, Allowed: allowed, Sizes: map[string]int64{}, Checked: map[string]jobs.Digest{}, Executable: map[string]bool{},
 			Implicit: map[string]bool{}, CompanionOf: map[string]string{},
 		},
+		OwnPath: OwnPathOf(root, start, d.dir),
 		Support: map[string]executor.Support{}, entries: map[string]string{}, valueFiles: map[string]int64{}, causes: map[string]Cause{},
 	}}
 	l := &Loader{keyReader: keys, files: &fileSet{keyReader: keys, shared: map[string]string{}, perUnit: map[string]bool{}}, templates: &templateSet{keyReader: keys}}
@@ -97,6 +105,9 @@ func (l *Loader) load() {
 	settings.load(f)
 	j.RestartFiles = settings.restartFiles(f["restart_files"], maps.Keys(l.files.shared))
 	command.combine(f["combine"])
+	if j.StartFolder != "" && (j.Combine != nil || !j.IsNative()) {
+		l.Wrong(l.top, "--root does not go with the keys combine and program", "move the job's file into that folder, and submit it without --root")
+	}
 	(&packageLoader{l.keyReader, l.files}).load(f)
 	l.scripts.imports()
 	l.scripts.warnOfStdinName()
@@ -110,6 +121,21 @@ func (l *Loader) load() {
 
 // Spec returns the job so far. It has its settings, calls and Sources, but not its lists of inputs, its table or its folders.
 func (l *Loader) Spec() *Spec { return l.spec }
+
+// parentFolder matches .. as an element of a path.
+var parentFolder = lazy.Regexp(`(^|[^\w.])\.\.($|[^\w.])`)
+
+// MentionsParent reports whether the job's command, values or scripts may refer to a folder above.
+func (l *Loader) MentionsParent() bool {
+	texts := slices.Concat(l.spec.Job.Args, []string{l.scripts.scriptText.String()})
+	for _, v := range l.spec.Job.Env {
+		texts = append(texts, v.Value)
+	}
+	for _, c := range l.table.Columns {
+		texts = append(texts, c.Values...)
+	}
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "..") && parentFolder().MatchString(text) })
+}
 
 // UnitFiles returns the files that some units lack, in any order. A split file has none, because its blocks are not files of the folder.
 func (l *Loader) UnitFiles() []string {

@@ -71,7 +71,7 @@ func (l *packageLoader) executablePlatform() (platform string, isBinary bool) {
 	if !j.IsNative() || len(j.Args) == 0 {
 		return "", false
 	}
-	if r, err := l.dir.Open(path.Clean(j.Args[0])); err == nil {
+	if r, err := l.dir.Open(l.inJobFolder(j.Args[0])); err == nil {
 		defer r.Close()
 		if header, err := elf.NewFile(r); err == nil {
 			return map[elf.Machine]string{elf.EM_X86_64: linuxAMD64, elf.EM_AARCH64: linuxARM64}[header.Machine], true
@@ -111,7 +111,7 @@ func (l *packageLoader) looksPortable() bool {
 // Linux, and does not run on Windows yet.
 func (s *Spec) MayAddWindows() bool {
 	e := s.environment
-	return e != nil && e.portable && !e.hasROrNode() && !slices.Contains(s.Job.Platforms, manifest.WindowsPlatform)
+	return e != nil && e.portable && s.Job.AbsolutePath == "" && !e.hasROrNode() && !slices.Contains(s.Job.Platforms, manifest.WindowsPlatform)
 }
 
 // hasROrNode also finds indirect dependencies, once the packages are resolved.

@@ -52,7 +52,7 @@ func (l *scriptLoader) imports() {
 // readScript returns the code of a script that the job runs or imports, and records it.
 func (l *scriptLoader) readScript(name string) []byte {
 	source, err := l.readCode(name)
-	if err != nil {
+	if source = l.spec.OwnPath.MadeRelative(source); err != nil {
 		l.note("%s %v, so the modules that it imports are not sent", name, err)
 	} else if !l.isRead[name] {
 		l.spec.Scripts, l.isRead[name] = append(l.spec.Scripts, name), true
@@ -129,8 +129,8 @@ func (l *scriptLoader) scriptsNamedIn(texts []string) (scripts []calls.Call) {
 	isFound := map[string]bool{}
 	for _, text := range texts {
 		for word := range strings.FieldsFuncSeq(text, isSeparator) {
-			if name := path.Clean(word); l.files.shared[name] != "" && !isFound[name] && calls.HasScriptExtension(name) {
-				scripts, isFound[name] = append(scripts, calls.Call{Script: name}), true
+			if name := l.inJobFolder(word); l.files.shared[name] != "" && !path.IsAbs(word) && !isFound[name] && calls.HasScriptExtension(name) {
+				scripts, isFound[name] = append(scripts, calls.Call{Script: name, Dir: l.spec.Job.StartFolder}), true
 			}
 		}
 	}

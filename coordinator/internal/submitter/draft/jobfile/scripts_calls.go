@@ -16,7 +16,7 @@ func (l *scriptLoader) followCommands(isFile func(name string) bool) (list calls
 	read := func(name string) ([]byte, error) { return l.dir.Head(name, calls.MaxScript+1) }
 	if j.IsNative() {
 		job := l.unitCommand()
-		job.IsFile, job.Read = isFile, read
+		job.IsFile, job.Read, job.Start, job.OwnPaths = isFile, read, j.StartFolder, l.spec.OwnPath.Spellings
 		list = calls.Follow(job)
 		l.addFunctions(list.Functions)
 	}

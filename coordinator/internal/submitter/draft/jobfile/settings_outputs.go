@@ -8,7 +8,6 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"idlegrid/jobs/jobdir"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/yamlfile"
 )
@@ -26,7 +25,7 @@ func (l *settingLoader) outputs(f yamlfile.Field) (entries []string) {
 // writtenFiles reads one entry of a key that names files which units write.
 func (l *settingLoader) writtenFiles(key string, item yamlfile.Field, example string) (entry string, ok bool) {
 	text, ok := l.Text(item)
-	entry, err := jobdir.CleanPath(strings.TrimPrefix(text, "/out/"))
+	entry, err := l.cleanPath(strings.TrimPrefix(text, "/out/"))
 	switch {
 	case !ok:
 	case strings.Contains(text, "${"):

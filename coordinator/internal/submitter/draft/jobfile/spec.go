@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"idlegrid/agent/executor"
@@ -18,6 +19,7 @@ const DefaultName = "parallel"
 type Spec struct {
 	upload.Recipe
 
+	OwnPath OwnPath
 	// SendFolder is the key send_folder, or nil.
 	SendFolder *bool
 	// EnvironmentFile is the key environment: a file, ActiveEnvironment or "".
@@ -52,6 +54,9 @@ type Spec struct {
 
 	givenPlatforms []string // the key platforms
 }
+
+// StartDir returns the folder at which the job's own paths start.
+func (s *Spec) StartDir() string { return filepath.Join(s.Dir, filepath.FromSlash(s.Job.StartFolder)) }
 
 // Marks identifies the job among those that deliver into one folder, by its command, its scripts, and the name that its user has chosen.
 // A list of commands has the same command as every other list, so its calls stand in. Marks are stored, so they must not change.

@@ -70,7 +70,9 @@ func (l *unitLoader) noteTable(file string, columns []manifest.Column) {
 			l.note("%s: ${%s} is empty in data row %d, and is passed as an empty text", file, yamlfile.Clip(c.Name), i+1)
 		}
 	}
-	if i := slices.IndexFunc(columns, func(c manifest.Column) bool { return path.Ext(c.Name) != "" && l.dir.Check(c.Name) == nil }); i >= 0 {
+	if i := slices.IndexFunc(columns, func(c manifest.Column) bool {
+		return path.Ext(c.Name) != "" && l.dir.Check(l.inJobFolder(c.Name)) == nil
+	}); i >= 0 {
 		l.note("%s: the header has the file %s and does not run as a unit; if it is data, add a row of column names above it", file, columns[i].Name)
 	}
 }

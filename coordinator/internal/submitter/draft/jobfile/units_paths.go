@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/jobs/jobdir"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/yamlfile"
@@ -55,12 +56,12 @@ func (l *unitLoader) unitPaths(f yamlfile.Field, column string, find func(pathEn
 		for i, name := range names {
 			d[i+1].Values = append(d[i+1].Values, parts[found][name])
 		}
-		if strings.HasPrefix(found, "-") {
+		if found = folders.Relative(l.spec.Job.StartFolder, found); strings.HasPrefix(found, "-") {
 			found = "./" + found // Programs would take it for an option.
 		}
 		d[0].Values = append(d[0].Values, found)
 	}
-	l.templates.unitInput(pathTemplate{template: template{f, "${" + column + "}"}})
+	l.templates.unitInput(pathTemplate{template: template{f, l.inJobFolder("${" + column + "}")}})
 	return []dimension{d}
 }
 
@@ -92,8 +93,8 @@ func (l *unitLoader) findFiles(e pathEntry) []string {
 	if !isGlob(e.glob) || l.dir.IsFolder(e.glob) {
 		return l.files.match(e.field, e.glob)
 	}
-	folders, _, err := globFolders(l.dir, e.glob)
-	hasFolders, endsInSlash := err == nil && len(folders) > 0, strings.HasSuffix(e.text, "/")
+	matches, _, err := globFolders(l.dir, e.glob)
+	hasFolders, endsInSlash := err == nil && len(matches) > 0, strings.HasSuffix(e.text, "/")
 	asFolders := fmt.Sprintf("for a unit per folder, write folders: %q and ${folder}", yamlfile.Clip(e.text))
 	switch {
 	case !l.matchesNoFile(e.glob):

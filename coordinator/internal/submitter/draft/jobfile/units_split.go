@@ -55,7 +55,7 @@ var blockArgument = lazy.Regexp(`^(--?[\w-]+=)?\$\{` + blockColumn + `\}$`)
 // deliverBlock decides whether a unit gets its block on standard input, as a file, or both. The default is standard input.
 func (l *unitLoader) deliverBlock(f yamlfile.Field) {
 	const emptyStdin = "the job uses ${block}, so each block is a file and standard input is empty: to get both, write stdin: ${block}"
-	block := pathTemplate{template: template{f, "${" + blockColumn + "}"}, oneFile: true}
+	block := pathTemplate{template: template{f, l.inJobFolder("${" + blockColumn + "}")}, oneFile: true}
 	hasPlaceholder := slices.ContainsFunc(l.templates.all, func(t template) bool {
 		return t.field.Name != "stdin" && slices.Contains(manifest.Placeholders(t.text), blockColumn)
 	})
@@ -67,7 +67,7 @@ func (l *unitLoader) deliverBlock(f yamlfile.Field) {
 	case stdin == "":
 		l.note(emptyStdin)
 	case stdin != block.text && !hasPlaceholder:
-		l.note("the job has its own stdin, so each block is only a file: pass %s to the command", block.text)
+		l.note("the job has its own stdin, so each block is only a file: pass ${%s} to the command", blockColumn)
 	}
 	if (hasPlaceholder || l.table.Stdin != block.text) && !slices.Contains(l.table.Inputs, block.text) {
 		l.templates.unitInput(block)
@@ -91,7 +91,7 @@ func (l *unitLoader) cutFile(name string, s sheet.Splitter) (names []string, err
 		if err := manifest.CheckSize(header+size, manifest.MaxFile); err != nil {
 			return nil, jobs.Fault(fmt.Sprintf("gives a block that %v", err), "use smaller blocks, or check that the file has line breaks")
 		}
-		names, split.Blocks[block], l.spec.Sizes[block] = append(names, block), upload.Section{Offset: offset, Size: size}, header+size
+		names, split.Blocks[l.inJobFolder(block)], l.spec.Sizes[l.inJobFolder(block)] = append(names, block), upload.Section{Offset: offset, Size: size}, header+size
 	}
 	l.spec.Split, l.spec.Described = split, append(l.spec.Described, name)
 	l.spec.Notes, l.spec.Info = append(l.spec.Notes, b.Notes...), append(l.spec.Info, b.Info...)

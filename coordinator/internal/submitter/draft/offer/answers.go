@@ -55,6 +55,8 @@ type folderRecord struct {
 	Approvals []approval `json:"approvals,omitempty"`
 	// Restricted has the last run of make with a confidential or local job, by that job's audience.
 	Restricted map[string]makeRun `json:"restricted,omitempty"`
+	// Roots has the answers of AgreesToRoot that were yes.
+	Roots []string `json:"roots,omitempty"`
 }
 
 // scope identifies the jobs that share an approval.

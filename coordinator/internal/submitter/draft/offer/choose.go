@@ -14,6 +14,7 @@ import (
 // Job describes a job without its other files. Its paths have slashes, and are relative to Dir.
 type Job struct {
 	Dir       string
+	Start     string   // see manifest.Manifest.StartFolder
 	Sent      []string // the files that all or some units get
 	UnitFiles []string // those of Sent that some units lack
 	// Own describes the command's own files: its job.yaml, table, logs and results folder.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/draft/sent"
 	"idlegrid/coordinator/internal/submitter/keyboard"
@@ -95,7 +95,7 @@ func (c *chooser) gapIn(r folderRecord) gap {
 // gapWithoutFiles returns the other ways in which a unit may differ from a run in a folder that has no file to offer.
 func (c *chooser) gapWithoutFiles() (g gap) {
 	for _, dir := range c.all.folders {
-		if strings.Contains(dir, "/") && !c.hasSentFiles(dir) { // Package folders selects the empty ones at the top.
+		if !c.isTop(path.Dir(dir)) && !c.hasSentFiles(dir) { // Package folders selects the empty ones at the top.
 			g.files = append(g.files, file{path: dir + "/"})
 		}
 	}

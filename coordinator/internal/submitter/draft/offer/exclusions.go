@@ -79,13 +79,16 @@ func (p *project) reasonForFile(name string, info fs.FileInfo) reason {
 		return why
 	case !info.Mode().IsRegular():
 		return unlisted
-	case isLog && (!strings.Contains(name, "/") || info.Size() == 0):
+	case isLog && (p.isTop(path.Dir(name)) || info.Size() == 0):
 		return log
 	case p.Exclude != nil:
 		return reason(p.Exclude(name))
 	}
 	return ""
 }
+
+// isTop reports whether a folder is the job's own, or the one in which its units start.
+func (p *project) isTop(dir string) bool { return dir == "." || dir == p.Start }
 
 func (p *project) isOwn(info fs.FileInfo) bool {
 	return slices.ContainsFunc(p.Own, func(own fs.FileInfo) bool { return os.SameFile(own, info) })
@@ -96,7 +99,7 @@ func (p *project) reasonForFolder(dir string) reason {
 	switch why, base := p.reasonByName(dir), path.Base(dir); {
 	case why != "":
 		return why
-	case (dir == "units" || dir == "combined") && folders.HoldsResults(p.fsys, "."):
+	case (base == "units" || base == "combined") && p.isTop(path.Dir(dir)) && folders.HoldsResults(p.fsys, path.Dir(dir)):
 		return unlisted
 	case isInCache(base):
 		return cache

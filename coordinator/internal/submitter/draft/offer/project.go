@@ -44,6 +44,7 @@ func openProject(j *Job) (*project, error) {
 		p.sent[dir] = append(p.sent[dir], base)
 	}
 	p.sentFolders = folders.ParentsOf(maps.Keys(p.sent))
+	folders.AddWithParents(p.sentFolders, lookupKey(j.Start))
 	return p, nil
 }
 

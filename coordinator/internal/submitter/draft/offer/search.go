@@ -156,7 +156,7 @@ func (s *search) eachBatch(dir string, use func([]fs.DirEntry) bool) error {
 
 // enter records a folder, and reports whether its entries may be offered. first has the start of its listing.
 func (s *search) enter(dir string, first []fs.DirEntry) bool {
-	if dir != "." {
+	if !s.isTop(dir) {
 		if s.wanted != nil || len(first) == listingBatch || slices.ContainsFunc(first, isMarker) { // This saves system calls.
 			if why := s.reasonByMarker(dir); why != "" {
 				s.excludeFolder(dir, why)

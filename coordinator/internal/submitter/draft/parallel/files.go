@@ -110,7 +110,7 @@ func exists(name string) bool {
 // filesNamedBy returns the files and folders of the project that a word names, in a unit where it has the given text.
 func (j *Job) filesNamedBy(w word, text string) (files []string, err error) {
 	names := []string{text}
-	if strings.ContainsAny(w.Value, "*?[") && !exists(text) && filepath.IsLocal(text) {
+	if strings.ContainsAny(w.Value, "*?[") && !exists(text) && isRelative(text) {
 		names = visibleMatches(text)
 		if calls.HasOnlyWildcards(text) && (!w.IsGlob || !w.Role.MayBeRead()) {
 			if !w.IsGlob && len(names) > 0 { // Package unsent warns of the globs that a shell expands.
@@ -147,7 +147,16 @@ func visibleMatches(glob string) []string {
 
 func isProjectFolder(name string) bool {
 	info, err := os.Stat(name)
-	return err == nil && info.IsDir() && name != "." && filepath.IsLocal(name)
+	return err == nil && info.IsDir() && isRelative(name)
+}
+
+// isRelative reports whether a relative path names something below the current folder, or below one of its parents. Loading the job
+// refuses the latter, unless the job has such a root.
+func isRelative(name string) bool {
+	for name = filepath.Clean(name); strings.HasPrefix(name, ".."+string(filepath.Separator)); {
+		name = name[len("../"):]
+	}
+	return name != "." && filepath.IsLocal(name)
 }
 
 // shouldSend reports whether a word names a file or folder of the project.
@@ -156,7 +165,7 @@ func shouldSend(name string) (bool, error) {
 	switch {
 	case err != nil || path.Clean(name) == "." || systemPath.MatchString(name):
 		return false, nil //nolint:nilerr // Most words are no paths.
-	case filepath.IsLocal(name):
+	case isRelative(name):
 		return true, nil
 	case info.IsDir(): // It may be plain text, such as "/" or "..".
 		return false, nil
@@ -165,8 +174,8 @@ func shouldSend(name string) (bool, error) {
 }
 
 func outsideError(name string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder and below it", name),
-		"run gridctl in a folder that contains all files, and use relative paths; "+
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder", name),
+		"use a relative path, with --root for a folder above; "+
 			"or link their folder here (ln -s DIR data; on Windows, mklink /J data DIR) and pass --allow DIR")
 }
 

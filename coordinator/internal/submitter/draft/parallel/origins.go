@@ -65,7 +65,7 @@ func (j *Job) recordRow(words []word) {
 	previous := ""
 	for _, w := range words {
 		name := path.Clean(filepath.ToSlash(w.Word))
-		if name == "." || !filepath.IsLocal(name) || !exists(name) {
+		if !isRelative(name) || !exists(name) {
 			name = ""
 		} else if previous != "" {
 			j.isInRow[previous], j.isInRow[name] = true, true

@@ -217,7 +217,6 @@ func TestRefusals(t *testing.T) {
 		"echo :::: missing":            "missing",
 		"::: a ::: b":                  "there is no command",
 		"echo ::: \xff":                "not UTF-8",
-		"cat ::: ../list.txt":          "../list.txt cannot be sent",
 	} {
 		_, err := Translate(strings.Fields(line), strings.NewReader(""), Options{})
 		if jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {

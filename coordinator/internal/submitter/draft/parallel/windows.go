@@ -3,7 +3,6 @@ package parallel
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -31,7 +30,7 @@ type windowsLine struct {
 
 func newWindowsLine(j *Job, args []string, o *Options) *windowsLine {
 	words, _ := cutCommand(args)
-	return &windowsLine{Options: o, job: j, folder: os.DirFS("."), words: words, warned: map[string]bool{}}
+	return &windowsLine{Options: o, job: j, folder: winpath.Folder("."), words: words, warned: map[string]bool{}}
 }
 
 // warnOnce warns only of the first of many similar values.

@@ -13,6 +13,7 @@ type use int
 const (
 	useName      use = iota // the text may name a file
 	useList                 // it lists a folder, or expands a glob
+	useOutput               // a shell writes that file
 	useCommand              // a shell runs it
 	useVariable             // the text is the name of a variable that it reads
 	useLocale               // the text is a category of the locale that it follows
@@ -41,10 +42,14 @@ func (m mention) reason() string {
 	return "mentioned in " + cmp.Or(m.script, "the command")
 }
 
+func (s Script) isShell() bool {
+	return s.Name == "" || calls.LanguageOfFile(s.Name, s.Text) == calls.Shell
+}
+
 func mentionsIn(s Script) (mentions []mention) {
-	if language := calls.LanguageOfFile(s.Name, s.Text); s.Name == "" || language == calls.Shell {
+	if s.isShell() {
 		mentions = shellMentions(s.Text)
-	} else if mentions = codeMentions(s.Text); language == calls.R {
+	} else if mentions = codeMentions(s.Text); calls.LanguageOfFile(s.Name, s.Text) == calls.R {
 		mentions = append(mentions, implicitMentions(rDependencies, s.Text, "R")...)
 	}
 	for i := range mentions {

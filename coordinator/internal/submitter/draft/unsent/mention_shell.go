@@ -38,6 +38,8 @@ func shellMentions(script string) (mentions []mention) {
 		}
 		if word.Role.MayBeRead() && !word.IsPassedOn {
 			mentions = append(mentions, wordMention(word, useName))
+		} else if word.Role == calls.Output {
+			mentions = append(mentions, wordMention(word, useOutput))
 		}
 	}
 	if ownFolder.MatchString(script) {
@@ -96,6 +98,8 @@ func argumentMentions(program string, position int, a calls.Argument) (mentions 
 		return mentions
 	case strings.HasSuffix(program, "awk") && strings.ContainsAny(a.Word, "({"):
 		return codeMentions(unknownParts.ReplaceAllString(a.Word, "*"))
+	case a.Role == calls.Output:
+		return []mention{wordMention(a, useOutput)}
 	case program == "read", a.Role == calls.Excluded, (!a.Role.MayBeRead() || a.IsPassedOn) && !a.IsGlob:
 		return nil
 	case program == "ls", program == "find" && position == 0, program == "du", a.Word == "." && readsFolders.MatchString(program):

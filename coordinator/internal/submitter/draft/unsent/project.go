@@ -1,6 +1,7 @@
 package unsent
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -73,6 +74,14 @@ func isIgnored(ignored []string, name string) bool {
 	return strings.Contains("/"+name, "/__pycache__/") || slices.ContainsFunc(ignored, func(pattern string) bool { return matches(pattern, name) })
 }
 
+// inJobFolder makes a path that starts where the units do relative to the job's folder. It leaves an absolute one as it is.
+func (p *project) inJobFolder(name string) string {
+	if p.job.Start == "" || path.IsAbs(name) {
+		return name
+	}
+	return path.Join(p.job.Start, name)
+}
+
 // checkPath adds what the units lack of a mentioned file, folder or pattern.
 func (f *finder) checkPath(m mention) {
 	if m.text == "" || f.checked[m] || strings.ContainsAny(m.text, "\n\x00") {
@@ -81,17 +90,17 @@ func (f *finder) checkPath(m mention) {
 	f.checked[m] = true
 	f.checkSpelling(m)
 	name := path.Clean(strings.ReplaceAll(m.text, `\`, "/"))
-	if !fs.ValidPath(name) || strings.HasPrefix(name, "~/") || filepath.VolumeName(m.text) != "" {
+	if !fs.ValidPath(f.inJobFolder(name)) || strings.HasPrefix(name, "~/") || filepath.VolumeName(m.text) != "" {
 		f.checkOutside(m)
 		return
 	}
 	if m.computed { // The name is only known when the script runs.
 		return
 	}
-	for _, base := range slices.Compact([]string{".", path.Dir(m.script)}) { // A script may start from its own folder.
+	for _, base := range slices.Compact([]string{path.Clean(f.job.Start), path.Dir(cmp.Or(m.script, f.inJobFolder("command")))}) { // A script may start from its own folder.
 		found := Missing{Kind: File, Name: path.Join(base, name), Reason: m.reason()}
 		lacks, hasInputs := f.lacksListed(found.Name, m.use == useList)
-		if !hasInputs && found.Name != "." {
+		if !hasInputs && found.Name != "." && found.Name != f.job.Start {
 			found.MayBeOutput = found.Name
 		}
 		if lacks || f.lacksFile(found.Name) {
@@ -176,7 +185,7 @@ func (f *finder) checkOutside(m mention) {
 		home, _ := f.env.lookup("HOME")
 		name = filepath.Join(home, rest)
 	} else if !filepath.IsAbs(name) {
-		name = filepath.Join(f.job.Dir, name)
+		name = filepath.Join(f.job.Dir, f.job.Start, name)
 	}
 	// On Windows, a look at \\server\share would log in to that server.
 	if providedPath.MatchString(m.text) || strings.HasPrefix(filepath.ToSlash(name), "//") || strings.Trim(m.text, "*./~") == "" {

@@ -1,6 +1,7 @@
 package unsent
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,14 +25,14 @@ var (
 	failedDeletion = regexp.MustCompile(`^(\S*/)?rm(dir)?: |cannot remove`)
 )
 
-// ReportedMissing returns the files and folders that a unit's standard error reports as missing, and that exist on this machine. Relative
-// paths start at dir. Each reason is the unit's message, which is untrusted. The latest message comes first.
+// ReportedMissing returns the files and folders that a unit's standard error reports as missing, and that exist on this machine. Their
+// paths are relative to Dir. Each reason is the unit's message, which is untrusted. The latest message comes first.
 //
 // A path that does not exist here gives its folder, with the kind Folder. The caller must remove whatever the unit had.
-func ReportedMissing(dir string, stderr []byte) (found []Missing) {
+func (r *Review) ReportedMissing(stderr []byte) (found []Missing) {
 	for _, line := range slices.Backward(missingFileErrors(stderr)) {
-		for _, name := range pathsIn(line) {
-			if m := locateReported(dir, name); m.Name != "" && !slices.ContainsFunc(found, func(other Missing) bool { return other.Name == m.Name }) {
+		for _, name := range r.pathsIn(line) {
+			if m := locateReported(r.Dir, name); m.Name != "" && !slices.ContainsFunc(found, func(other Missing) bool { return other.Name == m.Name }) {
 				m.Reason = line
 				found = append(found, m)
 			}
@@ -60,12 +61,16 @@ func missingFileErrors(stderr []byte) (lines []string) {
 }
 
 // pathsIn returns the paths that a message may mean.
-func pathsIn(line string) (paths []string) {
+func (r *Review) pathsIn(line string) (paths []string) {
 	for _, match := range pathInMessage.FindAllStringSubmatch(line, -1) {
-		name := path.Clean(strings.TrimPrefix(strings.ReplaceAll(match[1]+match[2], `\`, "/"), "/work/"))
+		text := strings.ReplaceAll(match[1]+match[2], `\`, "/")
 		if strings.Contains(line, "No module named") && match[1] != "" {
-			name = strings.ReplaceAll(name, ".", "/")
-			paths = append(paths, name+".py")
+			text = strings.ReplaceAll(text, ".", "/")
+			paths = append(paths, path.Join(r.Start, text+".py"))
+		}
+		name, isInside := strings.CutPrefix(text, cmp.Or(r.AbsolutePath, "/work")+"/")
+		if name = path.Clean(name); !isInside && !path.IsAbs(name) {
+			name = path.Join(r.Start, name)
 		}
 		// A bare word of the message, such as "file", is no path even if the job's folder has one of that name.
 		if match[1] != "" || strings.ContainsAny(match[2], "./") || strings.Contains(line, " "+match[2]+": No such") || strings.HasSuffix(line, "cd to "+match[2]) {
@@ -110,5 +115,5 @@ func GroupOf(name string) string {
 
 // HadFolder reports whether a result of ReportedMissing is a folder that the units get, or that one has created after a first attempt.
 func (r *Review) HadFolder(m Missing) bool {
-	return r.SentFolders[m.Name] || m.Kind == Folder && slices.ContainsFunc(pathsIn(m.Reason), func(name string) bool { return r.Written[name] })
+	return r.SentFolders[m.Name] || m.Kind == Folder && slices.ContainsFunc(r.pathsIn(m.Reason), func(name string) bool { return r.Written[name] })
 }

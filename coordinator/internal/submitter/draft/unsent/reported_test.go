@@ -26,7 +26,7 @@ func TestReportedMissing(t *testing.T) {
 		"reading ref.csv": "",
 	} {
 		var got []string
-		for _, m := range ReportedMissing(dir, []byte(stderr)) {
+		for _, m := range (&Review{Dir: dir}).ReportedMissing([]byte(stderr)) {
 			if got = append(got, fmt.Sprint(m.Kind, " ", m.Name)); !strings.Contains(stderr, m.Reason) {
 				t.Errorf("%.80q: the reason is %q", stderr, m.Reason)
 			}
@@ -41,7 +41,7 @@ func FuzzReportedMissing(f *testing.F) {
 	dir := newFolder(f, "ref.csv data/b.fq")
 	f.Add([]byte("cat: data/b.fq: No such file or directory\ncannot open '\\\\host\\share'"))
 	f.Fuzz(func(t *testing.T, stderr []byte) {
-		for _, m := range ReportedMissing(dir, stderr) {
+		for _, m := range (&Review{Dir: dir}).ReportedMissing(stderr) {
 			if m.Name == "" || len(m.Reason) > maxReportedLine || m.Kind != Outside && !filepath.IsLocal(m.Name) {
 				t.Errorf("got %+v", m)
 			}
@@ -53,6 +53,6 @@ func BenchmarkReportedMissing(b *testing.B) {
 	stderr := []byte(strings.Repeat("Epoch 17: loss 0.1234, accuracy 0.9876, remaining time 12 s\n", 17_000))
 	b.SetBytes(int64(len(stderr)))
 	for b.Loop() {
-		ReportedMissing(".", stderr)
+		(&Review{Dir: "."}).ReportedMissing(stderr)
 	}
 }

@@ -12,6 +12,8 @@ const maxWritten = 1000
 // can be stored as JSON between two downloads, and is not safe for concurrent use.
 type Review struct {
 	Dir string // absolute
+	// Start and AbsolutePath are the job's Manifest.StartFolder and Manifest.AbsolutePath.
+	Start, AbsolutePath string
 	// SharedPatterns is the result of PatternsOf for the files of every unit. SentOutput is one of those files that is known to be an
 	// output of this job. Only a job with a combine step has them.
 	SharedPatterns map[string]bool

@@ -3,6 +3,7 @@ package unsent
 import (
 	"io/fs"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -30,7 +31,11 @@ func (f *finder) checkSpelling(m mention) {
 }
 
 func (f *finder) isWindowsPath(m mention) bool {
-	switch winpath.Classify(f.files, m.text) {
+	var folder fs.FS = f.files
+	if f.job.Start != "" {
+		folder = winpath.Folder(filepath.Join(f.job.Dir, f.job.Start))
+	}
+	switch winpath.Classify(folder, m.text) {
 	case winpath.Existing: // In f"{a}\t{b}", the wildcards match by chance.
 		return hasFixedPart(m.text) || winpath.HasExtension(m.text) || m.use == useList
 	case winpath.New: // "results\nTotal" is a message, even if there is such a folder.
@@ -42,7 +47,7 @@ func (f *finder) isWindowsPath(m mention) bool {
 
 // dependsOnCase reports whether a name or glob matches a sent file only if case is ignored.
 func (f *finder) dependsOnCase(m mention) bool {
-	pattern := path.Clean(m.text)
+	pattern := f.inJobFolder(path.Clean(m.text))
 	if _, isSent := f.sent[pattern]; isSent || m.use != useList && !winpath.HasExtension(pattern) {
 		return false
 	}
@@ -66,7 +71,7 @@ func (f *finder) differsBelowArgument(text string) bool {
 		return false
 	}
 	if hasBackslash && strings.Contains(name, "[") {
-		if lacks, _ := f.lacksMatch(path.Clean(name)); lacks {
+		if lacks, _ := f.lacksMatch(f.inJobFolder(path.Clean(name))); lacks {
 			return true
 		}
 	}

@@ -14,6 +14,7 @@ import (
 // Job describes what the units get. Paths are slash-separated, and relative to Dir.
 type Job struct {
 	Dir       string
+	Start     string      // the subfolder in which the units start, or ""
 	Shared    []string    // the files of every unit
 	PerUnit   []string    // the files that only some units get
 	Variables Environment // those that the job sets
@@ -129,6 +130,7 @@ func Find(j Job, env Environment) []Missing {
 			f.checkPath(m)
 		case useList:
 			f.checkPath(m)
+		case useOutput:
 		}
 	}
 	for _, argument := range j.Arguments {
@@ -165,12 +167,12 @@ func (f *finder) addMissing(m Missing) {
 // checkArgument adds an argument that names a file or folder which no unit gets.
 func (f *finder) checkArgument(a Argument) {
 	for _, text := range a.Values {
-		name := path.Clean(optionValue(text))
-		if !fs.ValidPath(name) || strings.ContainsAny(name, "*?[") {
+		name := path.Join(f.job.Start, optionValue(text))
+		if !fs.ValidPath(name) || path.IsAbs(optionValue(text)) || strings.ContainsAny(name, "*?[") {
 			continue
 		}
-		if lacks, _ := f.lacksListed(name, name != "." && !f.folders[name]); lacks || f.lacksFile(name) {
-			f.addMissing(Missing{Kind: File, Name: optionValue(a.Template), Reason: "the command names " + name, MayBeOutput: name})
+		if lacks, _ := f.lacksListed(name, name != path.Clean(f.job.Start) && !f.folders[name]); lacks || f.lacksFile(name) {
+			f.addMissing(Missing{Kind: File, Name: f.inJobFolder(optionValue(a.Template)), Reason: "the command names " + name, MayBeOutput: name})
 		}
 	}
 }

@@ -1,11 +1,13 @@
 // Package winpath decides whether a text with backslashes is a Windows path or something else, such as a regular expression. The
-// files of the job's folder are the evidence. The package works on every system, and never looks outside that folder.
+// files of the job's folder are the evidence. The package works on every system, and follows no absolute path.
 package winpath
 
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,7 +20,7 @@ type Kind int
 const (
 	Text     Kind = iota // nothing suggests a path
 	Possible             // it is shaped like a path, but its first folder does not exist or it has an escape sequence
-	Outside              // it is an absolute path, or starts in a parent folder
+	Outside              // it is an absolute path, or names nothing in a parent folder
 	New                  // its first folder exists, so it may name an output
 	Existing             // it names or matches a file or folder
 )
@@ -33,8 +35,24 @@ var (
 	loneDot = regexp.MustCompile(`\\\.($|[\\*?])`)
 )
 
+// Folder is a folder in which a path may also start with .., because a job's root may be above it.
+type Folder string
+
+// Open implements fs.FS.
+func (f Folder) Open(name string) (fs.File, error) { return os.Open(f.local(name)) }
+
+// Stat implements fs.StatFS.
+func (f Folder) Stat(name string) (fs.FileInfo, error) { return os.Stat(f.local(name)) }
+
+func (f Folder) local(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
+
 // Classify returns the meaning of a text, which may have wildcards and both kinds of separator.
 func Classify(folder fs.FS, text string) Kind {
+	if dir, isFolder := folder.(Folder); isFolder && strings.HasPrefix(ToSlash(text), "../") {
+		if kind := Classify(Folder(dir.local("..")), text[len("../"):]); kind >= New {
+			return kind
+		}
+	}
 	if start := outside.FindString(text); start != "" && !escapeSequence.MatchString(text[len(start)-1:min(len(text), len(start)+2)]) {
 		return Outside
 	}

@@ -30,6 +30,8 @@ type Options struct {
 	Replace bool
 	// Trusted delivers new Python modules, although they could hide others.
 	Trusted bool
+	// Start is the subfolder of the target in which the units have started, or "". The rules for the target's top apply to it too.
+	Start string
 	// Except lists paths that are neither collected nor treated as stale.
 	Except []string
 	// Written remembers which files were collected from this results folder into this target.
@@ -106,7 +108,7 @@ func Collect(f *results.Folder, dir string, o Options) (Collected, error) {
 		return Collected{}, fmt.Errorf("collect the results: %w", err)
 	}
 	defer target.root.Close() // Each file is closed after it is written.
-	c := &collection{from: f, target: target, options: o, files: files, importRoots: map[string]bool{".": true}}
+	c := &collection{from: f, target: target, options: o, files: files, importRoots: map[string]bool{".": true, o.Start: true}}
 	c.loadEarlier()
 	// Stale files go first, because one may be in the way of a new file or folder.
 	if err = c.handleStale(); err == nil {

@@ -1,0 +1,38 @@
+package unsent
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestAbove(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"top", "study/data", "study/both", "study/sims/both", "study/sims/tools"} {
+		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, test := range []struct{ script, text, want string }{
+		{"run.sh", "cat ../data/a.txt ../../top/*", "../data/a.txt ../../top/*"},
+		{"run.sh", `mkdir -p ../new; echo >"../new/$1"`, "../new ../new/*"},
+		{"run.sh", "cd ..; make", ".."},
+		{"run.sh", `cd "$(dirname "$0")"; cat ../data/a.txt`, "../data/a.txt"},
+		{"run.sh", `cat "$(dirname "$0")/../data/a.txt"`, "../data/a.txt"},
+		{"run.sh", "cd tools; cat ../both/a.txt ../new; cd ..", ""},
+		{"run.sh", "echo see ../data; cat ../../../beyond", ""},
+		{"fit.py", `open(f"../data/{n}.csv"); os.path.join("..", "both")`, "../data/*.csv ../both"},
+		{"fit.py", `if ".." in name: print("../new")`, ""},
+		{"tools/fit.py", `os.path.join(here, "../both/a.csv")`, ""},
+		{"fit.R", `read.csv("..\\data\\a.csv")`, "../data/a.csv"},
+	} {
+		var got []string
+		for _, m := range Above(Job{Dir: dir, Start: "study/sims", Scripts: []Script{{"study/sims/" + test.script, test.text}}}) {
+			got = append(got, m.Name)
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("%s in %s: got %q, expected %q", test.text, test.script, got, test.want)
+		}
+	}
+}
