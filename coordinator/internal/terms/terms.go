@@ -134,6 +134,8 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(len(imports) > 0, "imports", Words(imports))
 	add(len(companions) > 0, "companion files", someFiles(companions))
 	add(len(others) > 0, "other files", someFiles(others))
+	add(m.StartFolder != "", "start folder", Words([]string{m.StartFolder}))
+	add(m.AbsolutePath != "", "absolute path", Words([]string{m.AbsolutePath}))
 	add(len(m.Folders) > 0, "folders", Words(m.Folders))
 	add(m.Reuses() && !m.IsSubset(), "reuse", "yes")
 	add(m.IsSubset(), "reuse", "yes; the job has only the changed units")
