@@ -11,8 +11,8 @@
 //  5. Package unsent finds the files and variables that the units will lack, and sent those that look private. Neither adds a file.
 //
 // A job that reaches above its folder is loaded again in step 2, with a root; see loadInRoot. After step 4, its texts are searched for the
-// folder's absolute path. Before step 5, a Line gets the packages of its project, and those that package software chooses. Finally, the packages are solved.
-// Package winpath recognises Windows paths for several of the steps.
+// folder's absolute path. Before step 5, a Line gets the packages of its project, and those that package software chooses. Finally, the
+// packages are solved. Package winpath recognises Windows paths for several of the steps.
 //
 // The remedies for missing files and failed units differ between a job.yaml and a Line. Form has them, and Adviser reports them.
 //

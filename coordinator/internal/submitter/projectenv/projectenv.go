@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"strings"
 
 	"idlegrid/agent/peer/durable"
+	"idlegrid/coordinator/internal/submitter/condaenv"
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs"
@@ -44,11 +46,28 @@ func Find(ctx context.Context, e calls.Environment, dir string) (prefix string, 
 	if prefix == "" || pythonenv.DirOf(filepath.Join(prefix, "python")) != prefix {
 		return "", jobs.WithHint(fmt.Errorf("%s: the environment is missing or out of date", e), "run `%s`, or list the packages with -p or --environment", create)
 	}
-	state, err := os.ReadFile(filepath.Join(prefix, "conda-meta", "state")) //nolint:gosec // The user's own command names it.
-	if condaVariables.Match(state) && prefix != os.Getenv("CONDA_PREFIX") {
+	hasVariables, err := hasOwnVariables(prefix)
+	if hasVariables && prefix != os.Getenv("CONDA_PREFIX") {
 		return "", jobs.WithHint(fmt.Errorf("%s: the PCs do not set the variables of %s", e, prefix), "activate it before you run gridctl, and %s", passVariables)
 	}
-	return prefix, durable.IgnoreMissing(err)
+	return prefix, err
+}
+
+// hasOwnVariables reports whether the user has attached variables to a conda environment, or an activation script that no package has.
+func hasOwnVariables(prefix string) (bool, error) {
+	state, err := os.ReadFile(filepath.Join(prefix, "conda-meta", "state")) //nolint:gosec // The user's own command names it.
+	scripts, listErr := os.ReadDir(filepath.Join(prefix, "etc", "conda", "activate.d"))
+	if err = errors.Join(durable.IgnoreMissing(err), durable.IgnoreMissing(listErr)); err != nil || len(scripts) == 0 {
+		return condaVariables.Match(state), err
+	}
+	e, err := condaenv.Open(prefix)
+	for i := 0; i < len(scripts) && err == nil; i++ {
+		var owner string
+		if owner, err = e.Owner(filepath.Join(prefix, "etc", "conda", "activate.d", scripts[i].Name())); owner == "" && err == nil {
+			return true, nil
+		}
+	}
+	return condaVariables.Match(state), err
 }
 
 const passVariables = "pass the variables that the job needs with --env NAME"

@@ -82,6 +82,10 @@ func TestFind(t *testing.T) {
 		{"missing conda", calls.Environment{Tool: "conda", Name: "x"}, files{"bin/conda": conda}, "run `conda env create -n x`"},
 		{"ambiguous conda", calls.Environment{Tool: "conda", Name: "twin"}, files{"bin/conda": conda}, "may mean"},
 		{"conda variables", calls.Environment{Tool: "conda", Name: "ml"}, files{"bin/conda": conda, "envs/ml/conda-meta/state": `{"env_vars": {"A": "1"}}`}, "--env NAME"},
+		{"own activation script", calls.Environment{Tool: "conda", Name: "../envs/ml"}, files{"envs/ml/etc/conda/activate.d/own.sh": ""}, "--env NAME"},
+		{"a package's activation script", calls.Environment{Tool: "conda", Name: "../envs/ml"}, files{
+			"envs/ml/etc/conda/activate.d/gdal.sh": "", "envs/ml/conda-meta/gdal-3-0.json": `{"files": ["etc/conda/activate.d/gdal.sh"]}`,
+		}, "/envs/ml"},
 	} {
 		all := files{".venv/pyvenv.cfg": "", "envs/ml/conda-meta/history": "", "sub/a.py": ""}
 		maps.Copy(all, c.files)

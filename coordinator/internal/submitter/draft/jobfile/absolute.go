@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/folders"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
+	"idlegrid/jobs/lazy"
 	"idlegrid/jobs/manifest"
 )
 
@@ -31,28 +32,39 @@ func OwnPathOf(dir, start, entered string) (p OwnPath) {
 	}
 	p.Spellings = slices.DeleteFunc(p.Spellings, func(name string) bool { return filepath.Dir(name) == name })
 	for _, name := range p.Spellings {
-		// Code may escape a separator or a space, and an option such as -I may precede the path.
-		pattern := strings.NewReplacer("/", `(?:\\?/|\\\\?)`, " ", `\\? `).Replace(regexp.QuoteMeta(strings.ToValidUTF8(filepath.ToSlash(name), "\ufffd")))
-		if runtime.GOOS == "windows" {
-			pattern = "(?i:" + pattern + ")"
-		}
-		p.patterns = append(p.patterns, regexp.MustCompile(`(^|[^\pL\pN_.~\\]|(?:^|\s)-\w)`+pattern+`(\.?(?:$|[^\pL\pN_.-]))`))
+		// Code may escape a separator or a space. The literal start makes the search a hundred times faster.
+		pattern := regexp.QuoteMeta(string(normalized([]byte(strings.ToValidUTF8(name, "\ufffd")))))
+		rest := strings.NewReplacer("/", `\\?//?`, " ", `\\? `).Replace(pattern[1:])
+		p.patterns = append(p.patterns, regexp.MustCompile(`(`+pattern[:1]+rest+`)\.?(?:$|[^\pL\pN_.-])`))
 	}
 	return p
 }
 
+// normalized removes the differences between paths that this system ignores.
+func normalized(text []byte) []byte {
+	if runtime.GOOS == "windows" {
+		return bytes.ToLower(bytes.ReplaceAll(text, []byte(`\`), []byte("/")))
+	}
+	return text
+}
+
+// pathStart matches the last four bytes before an absolute path, which may follow an option such as -I.
+var pathStart = lazy.Regexp(`(^|[^\pL\pN_.~\\]|(^|\s)-\w)\\?$`)
+
+// find returns the start and end of each place in a text that has one of the Spellings.
+func (p OwnPath) find(spelling int, text []byte) (places [][]int) {
+	for _, match := range p.patterns[spelling].FindAllSubmatchIndex(text, -1) {
+		if pathStart().Match(text[max(0, match[0]-4):match[0]]) {
+			places = append(places, match[2:])
+		}
+	}
+	return places
+}
+
 // In returns those of the Spellings that a text has.
 func (p OwnPath) In(text []byte) (found []string) {
-	if runtime.GOOS == "windows" {
-		text = bytes.ToLower(text)
-	}
 	for i, name := range p.Spellings {
-		// The plain search is a hundred times faster than the pattern.
-		word, _, _ := strings.Cut(filepath.Base(name), " ")
-		if runtime.GOOS == "windows" {
-			word = strings.ToLower(word)
-		}
-		if bytes.Contains(text, []byte(word)) && p.patterns[i].Match(text) {
+		if len(p.find(i, normalized(text))) > 0 {
 			found = append(found, name)
 		}
 	}
@@ -61,8 +73,12 @@ func (p OwnPath) In(text []byte) (found []string) {
 
 // MadeRelative returns the text of a script as if it had relative paths to the job's folder, so that the searches in it find them.
 func (p OwnPath) MadeRelative(text []byte) []byte {
-	for _, name := range p.In(text) {
-		text = p.patterns[slices.Index(p.Spellings, name)].ReplaceAll(text, []byte("${1}"+p.relative+"${2}"))
+	for i := range p.Spellings {
+		changed, end := make([]byte, 0, len(text)), 0
+		for _, place := range p.find(i, text) {
+			changed, end = append(append(changed, text[end:place[0]]...), p.relative...), place[1]
+		}
+		text = append(changed, text[end:]...)
 	}
 	return text
 }

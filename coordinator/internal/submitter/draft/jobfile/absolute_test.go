@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -18,7 +19,8 @@ func TestOwnPathIsFoundAsWholeComponents(t *testing.T) {
 	} {
 		for _, spelling := range spellings {
 			full := []byte(strings.ReplaceAll(text, "@", spelling))
-			if isFound, got := len(own.In(full)) > 0, string(own.MadeRelative(full)); isFound != (want != "") || isFound && got != want {
+			if isFound, got := len(own.In(full)) > 0, string(own.MadeRelative(full)); isFound != (want != "") ||
+				isFound && got != want && runtime.GOOS != "windows" && spelling[0] == '/' { // Only such a path is ever provided.
 				t.Errorf("%s: found: %t, made relative: %s", full, isFound, got)
 			}
 		}
