@@ -3,12 +3,15 @@ package draft
 import (
 	"bytes"
 	"cmp"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/jobdir"
 	"idlegrid/jobs/notice"
@@ -19,6 +22,8 @@ const (
 	maxSearchedText = 1 << 20
 	// parallelSearches hides the delay of opening many small files.
 	parallelSearches = 4
+	// nestedWorkDir is a working directory without neighbours. Windows PCs ignore it.
+	nestedWorkDir = "/job/work"
 )
 
 // provideOwnPath lets the units use the absolute path of the job's folder, if their command or files have it.
@@ -44,6 +49,10 @@ func (d *Draft) provideOwnPath(o *Options) error {
 	}
 	for _, n := range JudgeOwnPath(s.OwnPath, dir, "the command", texts, files, s.MountAt) {
 		o.Notify(n)
+	}
+	// From /work, a computed ../out would be the sandbox's /out, and its files would return into the job's folder.
+	if _, err := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out")); err == nil && s.Job.AbsolutePath == "" {
+		s.Job.AbsolutePath = nestedWorkDir
 	}
 	return nil
 }

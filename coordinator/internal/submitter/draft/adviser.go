@@ -55,7 +55,7 @@ var (
 )
 
 var unsendable = map[unsent.Kind]string{
-	unsent.Outside:   "the units see only the job's folder; --root FOLDER makes a folder above it the job's folder",
+	unsent.Outside:   "the units see only the job's folder, so move such a file into it; for a path with ../, pass --root with the folder above",
 	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here (make can use -B instead)",
 	unsent.Folder:    "create the folder in your script (mkdir -p), list it under folders in a job.yaml, or use --send-folder",

@@ -68,11 +68,16 @@ func (d *Draft) pinPython() error {
 }
 
 // checkEnvironmentIsSent reports a job that asks for an environment, but has no packages. Its units would also lack the stand-ins.
+// It also reports the environment modules of a cluster, which no PC has.
 func (d *Draft) checkEnvironmentIsSent(o *Options) {
 	request, _ := d.Spec.Packages()
 	remedy := "write environment: " + jobfile.ActiveEnvironment + " or list packages in job.yaml"
 	if d.line != nil {
 		remedy = "list them with -p or --environment"
+	}
+	if slices.ContainsFunc(d.Spec.Followed.Calls, func(c calls.Call) bool { return c.Program == "module" }) {
+		o.Notify(notice.OtherProgram.About("module").Newf("the job calls module, which the PCs lack").
+			WithHint("remove that line; the job's packages take the place of a cluster's modules"))
 	}
 	switch list := d.Spec.Followed; {
 	case len(request.Platforms) > 0:

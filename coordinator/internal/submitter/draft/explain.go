@@ -17,6 +17,9 @@ import (
 // hardLinkError matches the refusals of gzip, bzip2 and xz to replace a file that has several links.
 var hardLinkError = regexp.MustCompile(`(?m)^(gzip|gunzip|bzip2|bunzip2|xz|unxz): .* has (\d+ other link|more than one hard link)`)
 
+// parentError matches an error about a path that starts in a parent folder.
+var parentError = regexp.MustCompile(`(No such file|Read-only file).*[\s'"‘]\.\./|[\s'"‘]\.\./.*(No such file|Read-only file)`)
+
 // Advice is the cause of a unit's failure. Callers word the remedy for Input and Folder, because it depends on how the job was written.
 type Advice struct {
 	Cause  string // empty if it is unknown
@@ -49,6 +52,9 @@ func ExplainFailure(spec *jobfile.Spec, stderr []byte) Advice {
 		default:
 			return Advice{Cause: fmt.Sprintf("%q is in the job's folder but is not sent", m.Name), Input: m.Name}
 		}
+	}
+	if parentError.Match(stderr) {
+		return Advice{Cause: "the units cannot leave the job's folder: if a path with ../ does, pass --root with the folder above"}
 	}
 	return Advice{}
 }

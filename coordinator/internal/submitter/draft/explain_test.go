@@ -29,7 +29,7 @@ func TestExplainFailure(t *testing.T) {
 		"xz: a: Input file has more than one hard link, skipping":                    "shared and large inputs are hard links in a unit: write xz -f",
 		"ModuleNotFoundError: No module named 'numpy'":                               "",
 		"fit.py: data/b.csv: No such file or directory":                              "",
-		"cat: ../my.ini: No such file or directory":                                  "",
+		"cat: ../my.ini: No such file or directory":                                  "the units cannot leave the job's folder",
 		"reading my.ini\nZeroDivisionError":                                          "",
 	} {
 		if got := ExplainFailure(spec, []byte(stderr)).Cause; !strings.HasPrefix(got, want) || want == "" && got != "" {

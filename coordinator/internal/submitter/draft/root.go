@@ -40,7 +40,7 @@ func (d *Draft) loadInRoot(ctx context.Context, document *jobfile.Document, opti
 func (d *Draft) chooseRoot(ctx context.Context, document *jobfile.Document, options jobfile.Options, o *Options) (root string, _ error) {
 	var isRepository bool
 	options.Root, isRepository = offer.HighestRoot(document.Dir())
-	trial, needs := needsAbove(document, options)
+	trial, needs := needsAbove(document, options, isRepository)
 	if len(needs) == 0 {
 		return "", nil
 	}
@@ -79,13 +79,16 @@ func RootArgument(root string) string {
 
 // needsAbove loads a job in a root, and lists the things that it needs outside its start folder, by their paths from there. A job that
 // does not load has none, because its problems are reported for its own folder.
-func needsAbove(document *jobfile.Document, options jobfile.Options) (s *jobfile.Spec, needs []unsent.Missing) {
+func needsAbove(document *jobfile.Document, options jobfile.Options, isRepository bool) (s *jobfile.Spec, needs []unsent.Missing) {
+	if _, start, _ := offer.Root(options.Root, document.Dir()); start == "" { // That includes a root that is not allowed.
+		return nil, nil
+	}
 	loader, err := document.Load(options)
 	if err != nil {
 		return nil, nil
 	}
 	defer loader.Close()
-	if s, err = loader.Finish(offer.Choice{}); err != nil || s.Job.StartFolder == "" {
+	if s, err = loader.Finish(offer.Choice{}); err != nil {
 		return nil, nil
 	}
 	for source := range s.Sources(nil) {
@@ -99,7 +102,7 @@ func needsAbove(document *jobfile.Document, options jobfile.Options) (s *jobfile
 	}
 	slices.SortFunc(needs, func(a, b unsent.Missing) int { return strings.Compare(a.Name, b.Name) })
 	if j, err := unsentJobOf(s); err == nil {
-		needs = append(needs, unsent.Above(j)...)
+		needs = append(needs, unsent.Above(j, isRepository)...)
 	}
 	return s, unaccepted(needs, risk.Accepted{})
 }

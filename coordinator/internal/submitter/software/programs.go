@@ -35,13 +35,17 @@ type program struct {
 	count  tools.Count            // for fromTable
 	// mayBeOptional is set if the user lacks the program, and a shell may test for it. Sending it could change which branch runs.
 	mayBeOptional bool
+	// hasOwnLibrary is set for an R whose scripts load packages that the user has installed, which the R of a PC lacks.
+	hasOwnLibrary bool
 }
 
 func (p program) isInEnvironment() bool { return p.origin == fromPython || p.origin == fromConda }
 
 func (p program) isOnNoPC() bool { return p.origin == fromTable && p.count.Have+p.count.Unknown == 0 }
 
-func (p program) goesWithJob() bool { return p.isInEnvironment() || p.isOnNoPC() && !p.mayBeOptional }
+func (p program) goesWithJob() bool {
+	return p.isInEnvironment() || p.hasOwnLibrary || p.isOnNoPC() && !p.mayBeOptional
+}
 
 func (p program) mayBeMissing() bool {
 	return p.origin == fromTable && (p.count.Have == 0 || p.count.Lack > 0)

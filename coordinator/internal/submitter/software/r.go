@@ -51,7 +51,7 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	if names := s.r.names(); slices.Contains(names, "data.table") && !slices.Contains(names, "bit64") {
 		onDemand = []string{"bit64"} // Without it, sums of the large integers that fread returns are wrong.
 	}
-	project, all := rlibrary.Project{Dir: s.spec.Dir}, s.spec.Followed.Calls
+	project, all := rlibrary.Project{Dir: s.spec.StartDir()}, s.spec.Followed.Calls
 	if i := slices.IndexFunc(all, func(c calls.Call) bool { return c.Language == calls.R }); i >= 0 {
 		project.SkipsProfile, project.SkipsEnviron = all[i].SkipsProfile, all[i].SkipsEnviron
 	}
@@ -64,6 +64,12 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	s.r.Optional = slices.DeleteFunc(s.r.Optional, func(name string) bool { return own.Packages[name] == rlibrary.Package{} })
 	s.r.installed, s.r.libraryDoubt = own.Packages, cmp.Or(s.r.libraryDoubt, own.Doubt)
 	s.own.addR(own)
+	isOwn := func(name string) bool { return s.r.libraryDoubt != "" || isPersonal(own.Packages[name].Library) }
+	isForeign := func(name string) bool { return own.Packages[name].Origin != "" } // Only a PC may have such a package.
+	canSend := slices.ContainsFunc(s.r.Required, isOwn) && !slices.ContainsFunc(s.r.Required, isForeign)
+	for i, p := range s.programs {
+		s.programs[i].hasOwnLibrary = canSend && p.isR() && p.origin == fromTable
+	}
 	if own.Locked != nil {
 		s.r.locked = own.Locked.Packages
 	}

@@ -126,7 +126,8 @@ func TestChooseR(t *testing.T) {
 	patchedYAML := map[string]string{"../library/yaml/DESCRIPTION": rDescription("yaml", "2.3.7\nRemoteType: local")}
 	check(t, []row{
 		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
-		{command: "Rscript fit.R", count: onAll, want: "risk: … Rscript, not …\nhint: add -p r-base==4.2.2,r-yaml==2.3.7,r-mass=7\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
+		{command: "Rscript fit.R", count: onAll, want: "software: …\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
+		{command: "Rscript -e 1", count: onAll, want: "risk: … Rscript, not …\nhint: add -p r-base==4.2.2\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
 		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n[r-base==4.2.2 r-data.table r-bit64==1.0]"},
 		{command: "Rscript -e 'iconv(name)'", want: "note: conda-forge's R has another iconv, …\nsoftware: …\n[r-base==4.2.2]"},
 		{command: "Rscript -e '.libPaths(lib)'", want: "note: … its own R library, …\nsoftware: …\n[r-base==4.2.2]"},

@@ -104,7 +104,7 @@ func (s *submission) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.results.Collect = s.results.InRootOf(loaded.Review).Collect // A resumed command may lack the review.
+	s.results.Collect = s.results.InRootOf(loaded.Review).Collect                                    // A resumed command may lack the review.
 	if s.results.Dir = cmp.Or(s.results.Dir, deliver.DefaultDir(&loaded.Spec.Job)); s.results.Wait { // Better now than when all of it was computed.
 		if err := s.checkRunning(); err != nil {
 			return err

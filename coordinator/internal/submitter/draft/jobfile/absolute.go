@@ -89,7 +89,7 @@ func (s *Spec) MountAt(path string) bool {
 	if !manifest.CanMountAt(path) || len(platforms) == 0 {
 		return false
 	}
-	if s.Job.AbsolutePath, s.Job.Platforms = path, platforms; s.environment != nil {
+	if s.Job.AbsolutePath, s.Job.Platforms, s.needsLinux = path, platforms, true; s.environment != nil {
 		s.environment.request.Platforms = platforms
 	}
 	return true

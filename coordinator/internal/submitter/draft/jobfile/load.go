@@ -122,8 +122,8 @@ func (l *Loader) load() {
 // Spec returns the job so far. It has its settings, calls and Sources, but not its lists of inputs, its table or its folders.
 func (l *Loader) Spec() *Spec { return l.spec }
 
-// parentFolder matches .. as an element of a path.
-var parentFolder = lazy.Regexp(`(^|[^\w.])\.\.($|[^\w.])`)
+// parentFolder matches .. as an element of a path, and Python's ways to a folder two levels up.
+var parentFolder = lazy.Regexp(`(^|[^\w.])\.\.($|[^\w.])|\.parent\.parent|\.parents\[|dirname\([\w.]*dirname`)
 
 // MentionsParent reports whether the job's command, values or scripts may refer to a folder above.
 func (l *Loader) MentionsParent() bool {
@@ -134,7 +134,9 @@ func (l *Loader) MentionsParent() bool {
 	for _, c := range l.table.Columns {
 		texts = append(texts, c.Values...)
 	}
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "..") && parentFolder().MatchString(text) })
+	return slices.ContainsFunc(texts, func(text string) bool {
+		return (strings.Contains(text, "..") || strings.Contains(text, "__file__")) && parentFolder().MatchString(text)
+	})
 }
 
 // UnitFiles returns the files that some units lack, in any order. A split file has none, because its blocks are not files of the folder.

@@ -111,7 +111,7 @@ func (l *packageLoader) looksPortable() bool {
 // Linux, and does not run on Windows yet.
 func (s *Spec) MayAddWindows() bool {
 	e := s.environment
-	return e != nil && e.portable && s.Job.AbsolutePath == "" && !e.hasROrNode() && !slices.Contains(s.Job.Platforms, manifest.WindowsPlatform)
+	return e != nil && e.portable && !s.needsLinux && !e.hasROrNode() && !slices.Contains(s.Job.Platforms, manifest.WindowsPlatform)
 }
 
 // hasROrNode also finds indirect dependencies, once the packages are resolved.

@@ -47,6 +47,7 @@ type Spec struct {
 	// Info describes routine decisions, such as the header of a split file. They are not warnings.
 	Info []string
 
+	needsLinux  bool              // see MountAt
 	causes      map[string]Cause  // of the files in Implicit
 	entries     map[string]string // see Source.Entry
 	valueFiles  map[string]int64  // the sizes of the files whose rows or lines are the units' values

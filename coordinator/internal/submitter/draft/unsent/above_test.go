@@ -23,12 +23,17 @@ func TestAbove(t *testing.T) {
 		{"run.sh", "cd tools; cat ../both/a.txt ../new; cd ..", ""},
 		{"run.sh", "echo see ../data; cat ../../../beyond", ""},
 		{"fit.py", `open(f"../data/{n}.csv"); os.path.join("..", "both")`, "../data/*.csv ../both"},
-		{"fit.py", `if ".." in name: print("../new")`, ""},
+		{"fit.py", `if ".." in name: open("../new")`, "../new"},
+		{"fit.py", `os.chdir(work); open("../new")`, ""},
+		{"fit.py", `os.path.join(work, "../tools/a")`, ""},
+		{"fit.py", "Path(__file__).resolve().parent.parent; Path(__file__).parents[2]; Path(__file__).parents[3]", ".. ../.."},
+		{"fit.py", "os.path.dirname(os.path.dirname(os.path.abspath(__file__))); Path(__file__).parent", ".."},
+		{"tools/fit.py", "Path(__file__).parents[1]", ""},
 		{"tools/fit.py", `os.path.join(here, "../both/a.csv")`, ""},
 		{"fit.R", `read.csv("..\\data\\a.csv")`, "../data/a.csv"},
 	} {
 		var got []string
-		for _, m := range Above(Job{Dir: dir, Start: "study/sims", Scripts: []Script{{"study/sims/" + test.script, test.text}}}) {
+		for _, m := range Above(Job{Dir: dir, Start: "study/sims", Scripts: []Script{{"study/sims/" + test.script, test.text}}}, true) {
 			got = append(got, m.Name)
 		}
 		if strings.Join(got, " ") != test.want {
