@@ -337,19 +337,11 @@ func (a *Agent) learn(ctx context.Context, shard jobs.ShardID, from peer.Member)
 
 // tellSteward has an exchange with another steward of a shard.
 func (a *Agent) tellSteward(ctx context.Context, to peer.Member, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
-	conn, err := a.node.Dialer.Conn(to.Address, to.ID)
-	if err != nil {
-		return nil, err
-	}
-	return gridv1.NewStewardClient(conn).Exchange(ctx, req)
+	return a.node.Ask(ctx, to, gridv1.NewStewardClient, gridv1.StewardClient.Exchange, req)
 }
 
 func (a *Agent) askForSummary(ctx context.Context, from peer.Member, req *gridv1.SummaryRequest) (*gridv1.SummaryReply, error) {
-	conn, err := a.node.Dialer.Conn(from.Address, from.ID)
-	if err != nil {
-		return nil, err
-	}
-	return gridv1.NewStewardClient(conn).Summary(ctx, req)
+	return a.node.Ask(ctx, from, gridv1.NewStewardClient, gridv1.StewardClient.Summary, req)
 }
 
 // Close releases everything. Twice is harmless.
@@ -396,10 +388,7 @@ func (a *Agent) onMembers() {
 // nothing.
 func (a *Agent) watchLessees(ctx context.Context) {
 	last := map[jobs.AgentID]peer.Member{}
-	for {
-		if !await.Next(ctx, a.departures) {
-			return
-		}
+	for await.Next(ctx, a.departures) {
 		now := map[jobs.AgentID]peer.Member{}
 		for _, m := range a.node.Members() {
 			now[m.ID] = m
@@ -418,10 +407,6 @@ func (a *Agent) watchLessees(ctx context.Context) {
 func (a *Agent) answers(ctx context.Context, m peer.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, lostDial)
 	defer cancel()
-	conn, err := a.node.Dialer.Conn(m.Address, m.ID)
-	if err != nil {
-		return false
-	}
-	_, err = gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
+	_, err := a.node.Ask(ctx, m, gridv1.NewMembersClient, gridv1.MembersClient.List, &gridv1.ListRequest{})
 	return err == nil
 }

@@ -218,11 +218,7 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 func (h *handover) stays(ctx context.Context, m peer.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, leaveCall)
 	defer cancel()
-	conn, err := h.agent.node.Dialer.Conn(m.Address, m.ID)
-	var reply *gridv1.ListReply
-	if err == nil {
-		reply, err = gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
-	}
+	reply, err := h.agent.node.Ask(ctx, m, gridv1.NewMembersClient, gridv1.MembersClient.List, &gridv1.ListRequest{})
 	if err != nil {
 		h.err = err
 		return false

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -22,10 +23,7 @@ const declineFor = time.Hour
 // workStates says which live jobs this PC declines, because waking it for them would be futile. Until busyUntil, that is all of
 // them. The frozen units are counted only for a PC that is going to sleep, because they would show its owner's presence.
 func (a *Agent) workStates(ctx context.Context, busyUntil time.Time, sleeping bool) (map[jobs.JobID]wake.JobState, error) {
-	var ids []jobs.JobID
-	for _, job := range a.node.Store.RunnableJobs() {
-		ids = append(ids, job.ID)
-	}
+	ids := lists.Map(a.node.Store.RunnableJobs(), func(job records.Job) jobs.JobID { return job.ID })
 	found, err := a.worker.Obstacles(ctx, ids)
 	if err != nil {
 		return nil, err

@@ -8,8 +8,7 @@ import (
 // setProblems stores the problems for the next check-ins, and requests one if they are urgent. See Options.WatchProblems.
 func (a *Agent) setProblems(problems []*gridv1.MachineProblem, urgent bool) {
 	a.problems.Store(&problems)
-	if !urgent {
-		return
+	if urgent {
+		await.Wake(a.problemsChanged)
 	}
-	await.Wake(a.problemsChanged)
 }

@@ -21,6 +21,7 @@ import (
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -242,12 +243,7 @@ func (c *Coordinator) sleepProblem(machines []*gridv1.EnrolledMachine) string {
 // onlyAsleep reports whether sleep alone explains a lack of agents: no always-on agent is missing, and the offline PCs would bring
 // the pool to two agents or more.
 func (h health) onlyAsleep() bool {
-	enrolledServers := 0
-	for _, m := range h.machines {
-		if peer.Class(m.GetClass()) == peer.AlwaysOn {
-			enrolledServers++
-		}
-	}
+	enrolledServers := lists.Count(h.machines, func(m *gridv1.EnrolledMachine) bool { return peer.Class(m.GetClass()) == peer.AlwaysOn })
 	return h.servers >= enrolledServers && h.reachable+h.offline >= 2
 }
 

@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -138,13 +139,9 @@ func (c *Coordinator) webJobWithFamily(j records.Job) (web.Job, families, error)
 
 // webJob returns a job with the counts of its retries, or a retry with its own counts.
 func (c *Coordinator) webJob(j records.Job, f families) (web.Job, error) {
-	var rows []web.Job
-	for _, run := range append([]records.Job{j}, f.retries[j.ID]...) {
-		row, err := c.webRun(run)
-		if err != nil {
-			return web.Job{}, err
-		}
-		rows = append(rows, row)
+	rows, err := lists.TryMap(append([]records.Job{j}, f.retries[j.ID]...), c.webRun)
+	if err != nil {
+		return web.Job{}, err
 	}
 	out := withRetries(rows[0], rows[1:])
 	out.Command = commandOf(j.Manifest)
@@ -235,9 +232,7 @@ func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Jo
 		return err
 	}
 	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed}
-	for _, s := range shards {
-		counts.ByShard = append(counts.ByShard, s.GetFailed())
-	}
+	counts.ByShard = lists.Map(shards, (*gridv1.SummaryReply).GetFailed)
 	if d.Whole.Open > 0 {
 		if d.Unfinished, err = c.results.Unfinished(ctx, j.ID); err != nil {
 			return err

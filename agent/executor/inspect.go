@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tetratelabs/wazero"
+
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/jobs"
-
-	"github.com/tetratelabs/wazero"
 )
 
 // How a WebAssembly module begins, and what follows in a module of the core standard and in a component.
@@ -157,8 +157,7 @@ func beginning(b []byte) string {
 
 // explain adds the hint to what Check found.
 func explain(err error, m wazero.CompiledModule) error {
-	missing := (*child.MissingImportError)(nil)
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*child.MissingImportError](err); ok {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%w", err), "%s", importHint(missing))
 	}
 	hint := "a program needs a main function, and must be linked as a command"

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/jobs/await"
 	"idlegrid/jobs/eviction"
+	"idlegrid/jobs/lists"
 )
 
 // ErrDropped is the error of units that were ended because frozen ones had too much memory.
@@ -30,11 +31,7 @@ func (p *Pool) Allow(n int) error {
 	p.allowed = max(n, 0)
 	p.apply()
 	p.mu.Unlock()
-	var errs []error
-	for _, c := range p.held() {
-		errs = append(errs, c.standStill())
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(p.held(), (*process).standStill)...)
 }
 
 // held returns the children that may not go on. One that is just being started is frozen before that ends.

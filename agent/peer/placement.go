@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // Rank returns at most n eligible members for key, the first choice first. It is weighted rendezvous
@@ -174,11 +175,5 @@ func subnet(address string) netip.Prefix {
 
 // Needed is how many distinct peers make a fact durable: two, or all where there are fewer.
 func Needed(members []Member) int {
-	n := 0
-	for _, m := range members {
-		if m.Eligible() {
-			n++
-		}
-	}
-	return max(1, min(2, n))
+	return max(1, min(2, lists.Count(members, Member.Eligible)))
 }

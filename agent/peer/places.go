@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // maxPlaces bounds the shards that are remembered: more than there are live jobs, most of which have one.
@@ -80,10 +81,7 @@ func (p *Places) Stewards(s jobs.ShardID) []Member {
 		return stewards
 	}
 	stewards := Stewards(s, p.candidates(s))
-	ids := make([]jobs.AgentID, len(stewards))
-	for i, m := range stewards {
-		ids[i] = m.ID
-	}
+	ids := lists.Map(stewards, func(m Member) jobs.AgentID { return m.ID })
 	if len(p.now) >= maxPlaces {
 		clear(p.now) // most of their jobs have ended
 	}

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/node"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -74,7 +75,7 @@ type Member struct {
 // PeerOf reads a peer's own words.
 func PeerOf(r *gridv1.StatusReply) Peer {
 	self := memberOf(r.GetSelf())
-	p := Peer{
+	return Peer{
 		Running: true, ID: self.ID, Role: self.Role, Class: self.Class, Address: self.Address, Grid: hex.EncodeToString(r.GetRoot()),
 		Started: Moment(r.GetStartedMs()), Build: r.GetBuild(),
 		Reachable: self.Reachable, Unreachable: r.GetUnreachableWhy(), Draining: r.GetDrainingWhy(),
@@ -83,11 +84,8 @@ func PeerOf(r *gridv1.StatusReply) Peer {
 		Disk:        Disk{r.GetDisk().GetBlobs(), r.GetDisk().GetBytes(), r.GetDisk().GetQuota()},
 		LiveJobs:    r.GetLiveJobs(),
 		Clones:      r.GetClones(),
+		Members:     lists.Map(r.GetMembers(), memberOf),
 	}
-	for _, m := range r.GetMembers() {
-		p.Members = append(p.Members, memberOf(m))
-	}
-	return p
 }
 
 func memberOf(m *gridv1.Member) Member {
@@ -304,10 +302,7 @@ func (o StatusOf) stopped(to io.Writer) error {
 
 // OwnerOr names a submitter: by its owner, or by its ID where the certificate names none.
 func OwnerOr(owner, id string) string {
-	if owner != "" {
-		return owner
-	}
-	return id[:min(8, len(id))]
+	return cmp.Or(owner, id[:min(8, len(id))])
 }
 
 // ShortJob is what people see of a job's ID.

@@ -82,9 +82,8 @@ func tell(to io.Writer, name string, err error) int {
 	if hint := jobs.HintOf(err); hint != "" {
 		fmt.Fprintf(to, "hint: %s\n", hint)
 	}
-	var notRunning *notRunningError
 	switch {
-	case errors.As(err, &notRunning):
+	case errors.As(err, new(*notRunningError)):
 		return 3
 	case jobs.KindOf(err) == jobs.Invalid:
 		return 2

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // The formats of OutputFlag.
@@ -94,10 +95,7 @@ func WriteTable(to io.Writer, rows [][]string, narrow int, clean func(string) st
 		if narrow > 0 && narrow < len(row) {
 			row = row[:narrow]
 		}
-		cells := make([]string, len(row))
-		for i, cell := range row {
-			cells[i] = clean(cell)
-		}
+		cells := lists.Map(row, clean)
 		if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
 			return err
 		}

@@ -2,12 +2,9 @@ package program
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"io"
 	"runtime"
 	"runtime/debug"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -97,23 +94,11 @@ func newVersion(name string) *cobra.Command {
 		v := VersionOf(name)
 		switch *format {
 		case "table":
-			return v.write(cmd.OutOrStdout())
+			return WriteTable(cmd.OutOrStdout(), v.Rows(), 0, Clean)
 		case "json":
-			e := json.NewEncoder(cmd.OutOrStdout())
-			e.SetIndent("", "  ")
-			return e.Encode(v)
+			return Show(cmd.OutOrStdout(), FormatJSON, v, nil)
 		}
 		return jobs.Errorf(jobs.Invalid, "-o %.40s: expected table or json", *format)
 	}
 	return cmd
-}
-
-func (v Version) write(to io.Writer) error {
-	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	for _, row := range v.Rows() {
-		if _, err := fmt.Fprintf(w, "%s\t%s\n", row[0], row[1]); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
 }

@@ -158,8 +158,7 @@ func (w *watch) delay(ctx context.Context) error {
 			return err
 		}
 		lock, err := w.inhibit(ctx, what)
-		var refused dbus.Error
-		if errors.As(err, &refused) && refused.Name == "org.freedesktop.DBus.Error.AccessDenied" {
+		if refused, ok := errors.AsType[dbus.Error](err); ok && refused.Name == "org.freedesktop.DBus.Error.AccessDenied" {
 			w.denied[what] = true
 			w.log.Warn("the system does not wait: work since the last checkpoint may be lost", "before", what, "err", err)
 			continue

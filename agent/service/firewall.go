@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 const defaultFirewallProfiles = "domain,private"
@@ -56,9 +57,5 @@ func isRemoteAddress(text string) bool {
 }
 
 func splitList(text string) []string {
-	items := strings.Split(strings.ToLower(text), ",")
-	for i := range items {
-		items[i] = strings.TrimSpace(items[i])
-	}
-	return items
+	return lists.Map(strings.Split(strings.ToLower(text), ","), strings.TrimSpace)
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // callerIsAdministrator reports whether this process is SYSTEM or an elevated administrator.
@@ -61,9 +62,7 @@ func localAdministrators() (members []string, err error) {
 	if first == nil {
 		return nil, nil
 	}
-	for _, member := range unsafe.Slice(first, count) {
-		members = append(members, member.String())
-	}
+	members = lists.Map(unsafe.Slice(first, count), (*windows.SID).String)
 	return members, windows.NetApiBufferFree((*byte)(unsafe.Pointer(first)))
 }
 

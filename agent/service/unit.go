@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // sliceName is the slice of services that work.
@@ -24,10 +25,7 @@ func (s Service) unit() (string, error) {
 			return "", jobs.Errorf(jobs.Invalid, "%q: a systemd unit takes absolute paths of letters, digits and ._+@- only", p)
 		}
 	}
-	var command []string
-	for _, arg := range s.command("run") {
-		command = append(command, quoteUnit(arg))
-	}
+	command := lists.Map(s.command("run"), quoteUnit)
 	managed := ""
 	if under, ok := strings.CutPrefix(s.State, varLib); ok {
 		managed = under

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"strings"
+
+	"idlegrid/jobs/lists"
 )
 
 // outcome is the result of a step, as the report prints it.
@@ -44,13 +46,8 @@ func newReport(subject string, steps []step) report {
 	return r
 }
 
-func (r report) count(o outcome) (n int) {
-	for _, result := range r.results {
-		if result.outcome == o {
-			n++
-		}
-	}
-	return n
+func (r report) count(o outcome) int {
+	return lists.Count(r.results, func(one result) bool { return one.outcome == o })
 }
 
 // passed is false if a step did not run, so that a missing tool cannot hide a fault.

@@ -163,8 +163,7 @@ func (t *trial) stopGrid() error {
 	if err := cmd.Process.Kill(); err != nil {
 		return err
 	}
-	var killed *exec.ExitError
-	if err := cmd.Wait(); !errors.As(err, &killed) {
+	if err := cmd.Wait(); !errors.As(err, new(*exec.ExitError)) {
 		return err
 	}
 	return nil

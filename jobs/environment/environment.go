@@ -18,6 +18,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/notice"
 )
 
@@ -177,12 +178,8 @@ func newResolver(request Request, options Options) (*resolver, error) {
 	if r.pip, err = parsePip(request); err != nil {
 		return nil, err
 	}
-	for _, path := range sortedSet(request.Wheels) {
-		w, err := readWheel(path)
-		if err != nil {
-			return nil, err
-		}
-		r.wheels = append(r.wheels, w)
+	if r.wheels, err = lists.TryMap(sortedSet(request.Wheels), readWheel); err != nil {
+		return nil, err
 	}
 	for _, channel := range request.Channels {
 		if err := checkChannel(channel); err != nil {

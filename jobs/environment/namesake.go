@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"idlegrid/jobs/lists"
 )
 
 // A conda package with a project's name is sometimes other software, such as the C library that the project wraps. Such a namesake
@@ -20,9 +22,7 @@ func needsPython(packages []solvedPackage, name string) bool {
 	seen := map[string]bool{}
 	for todo := []string{name}; len(todo) > 0 && !seen["python"]; todo = todo[1:] {
 		if i := slices.IndexFunc(packages, func(p solvedPackage) bool { return p.Name == todo[0] }); i >= 0 && !seen[todo[0]] {
-			for _, spec := range packages[i].Depends {
-				todo = append(todo, specName(spec))
-			}
+			todo = append(todo, lists.Map(packages[i].Depends, specName)...)
 		}
 		seen[todo[0]] = true
 	}

@@ -3,6 +3,7 @@ package environment
 import (
 	"slices"
 
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/notice"
 )
 
@@ -17,10 +18,7 @@ func versionsOf(packages []lockedPackage) map[string]string {
 
 // requested returns the value of Set.Requested. It leaves out pip, which only installs other packages.
 func (r *resolver) requested(platform string, packages []lockedPackage) []string {
-	var names []string
-	for _, spec := range r.specs {
-		names = append(names, specName(spec))
-	}
+	names := lists.Map(r.specs, specName)
 	for _, e := range r.pipFor(platform, packages) {
 		if !e.isConstraint {
 			names = append(names, e.condaPackage(packages).Name)

@@ -1,7 +1,10 @@
 // Package lists has the operations on slices that package slices lacks.
 package lists
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // Set returns the distinct items of a list.
 func Set[T comparable](list []T) map[T]bool {
@@ -10,6 +13,66 @@ func Set[T comparable](list []T) map[T]bool {
 		set[item] = true
 	}
 	return set
+}
+
+// Map returns the result of convert for each item, in order. It returns nil for an empty list, which JSON encodes as null.
+func Map[T, U any](list []T, convert func(T) U) []U {
+	converted := slices.Grow([]U(nil), len(list))
+	for _, item := range list {
+		converted = append(converted, convert(item))
+	}
+	return converted
+}
+
+// TryMap is Map for a conversion that can fail. It stops at the first error.
+func TryMap[T, U any](list []T, convert func(T) (U, error)) ([]U, error) {
+	converted := slices.Grow([]U(nil), len(list))
+	for _, item := range list {
+		result, err := convert(item)
+		if err != nil {
+			return nil, err
+		}
+		converted = append(converted, result)
+	}
+	return converted, nil
+}
+
+// Filter returns a new list of the items that match, or nil if none does.
+func Filter[T any](list []T, match func(T) bool) (found []T) {
+	for _, item := range list {
+		if match(item) {
+			found = append(found, item)
+		}
+	}
+	return found
+}
+
+// Count returns the number of items that match.
+func Count[T any](list []T, match func(T) bool) (n int) {
+	for _, item := range list {
+		if match(item) {
+			n++
+		}
+	}
+	return n
+}
+
+// Find returns the first item that matches, or the zero value.
+func Find[T any](list []T, match func(T) bool) (item T, found bool) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
+		return list[i], true
+	}
+	return item, false
+}
+
+// Unique removes the repetitions of earlier items in place, and returns the shortened list.
+func Unique[T comparable](list []T) []T {
+	seen := map[T]bool{}
+	return slices.DeleteFunc(list, func(item T) bool {
+		again := seen[item]
+		seen[item] = true
+		return again
+	})
 }
 
 // Groups iterates over the longest parts of a list in which all items have the same key. Sort the list to get each key once.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -229,16 +230,10 @@ func (m *Manifest) blobsFromProto(p *gridv1.Manifest) (err error) {
 	return nil
 }
 
-func envToProto(env []EnvVar) (list []*gridv1.EnvVar) {
-	for _, v := range env {
-		list = append(list, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
-	}
-	return list
+func envToProto(env []EnvVar) []*gridv1.EnvVar {
+	return lists.Map(env, func(v EnvVar) *gridv1.EnvVar { return &gridv1.EnvVar{Name: v.Name, Value: v.Value} })
 }
 
-func envFromProto(list []*gridv1.EnvVar) (env []EnvVar) {
-	for _, v := range list {
-		env = append(env, EnvVar{Name: v.GetName(), Value: v.GetValue()})
-	}
-	return env
+func envFromProto(list []*gridv1.EnvVar) []EnvVar {
+	return lists.Map(list, func(v *gridv1.EnvVar) EnvVar { return EnvVar{Name: v.GetName(), Value: v.GetValue()} })
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/yamlfile"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -86,11 +87,7 @@ func EncodeInputs(inputs []Input) ([]byte, error) {
 	if err := checkInputs(sorted); err != nil {
 		return nil, err
 	}
-	var p gridv1.InputList
-	for _, in := range sorted {
-		p.Inputs = append(p.Inputs, in.toProto())
-	}
-	b, err := marshal(&p)
+	b, err := marshal(&gridv1.InputList{Inputs: lists.Map(sorted, Input.toProto)})
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "encode inputs: %w", err)
 	}
@@ -115,13 +112,9 @@ func DecodeInputs(b []byte) ([]Input, error) {
 	if len(p.GetInputs()) > MaxInputs {
 		return nil, tooManyInputs(len(p.GetInputs()))
 	}
-	var inputs []Input
-	for _, in := range p.GetInputs() {
-		next, err := inputFromProto(in)
-		if err != nil {
-			return nil, err
-		}
-		inputs = append(inputs, next)
+	inputs, err := lists.TryMap(p.GetInputs(), inputFromProto)
+	if err != nil {
+		return nil, err
 	}
 	if err := checkInputs(inputs); err != nil {
 		return nil, err

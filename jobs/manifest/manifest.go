@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // Version is the highest Manifest.MinVersion that this build knows how to run. It is part of every job's random seeds, so
@@ -129,15 +130,7 @@ func (m *Manifest) Blobs() []jobs.Blob {
 	if m.Combine != nil {
 		all = append(all, m.Combine.Program)
 	}
-	var blobs []jobs.Blob
-	seen := make(map[jobs.Blob]bool)
-	for _, b := range all {
-		if !b.IsZero() && !seen[b] {
-			seen[b] = true
-			blobs = append(blobs, b)
-		}
-	}
-	return blobs
+	return lists.Unique(slices.DeleteFunc(all, jobs.Blob.IsZero))
 }
 
 // CheckpointEvery returns how often a unit's state is saved; 0: never.

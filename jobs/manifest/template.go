@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -40,9 +41,7 @@ func (v Values) lookup(name string) (string, bool) {
 
 // Command returns the expanded args and environment of a manifest.
 func (v Values) Command(m *Manifest) (args []string, env []EnvVar) {
-	for _, arg := range m.Args {
-		args = append(args, v.Expand(arg))
-	}
+	args = lists.Map(m.Args, v.Expand)
 	for _, e := range m.Env {
 		env = append(env, EnvVar{Name: e.Name, Value: v.Expand(e.Value)})
 	}

@@ -5,16 +5,15 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // CheckOf is RerunOf for a job that verifies the results of m on other agents than those in avoid. Its Rerun.Of is a hash of id,
 // so that clients and coordinators of every release keep it apart from the job's retries.
 func (m *Manifest) CheckOf(id jobs.JobID, units []uint64, avoid []jobs.AgentID) *Manifest {
 	check := m.RerunOf(CheckTarget(id), units)
-	check.VerifyPercent, check.Avoid = 0, nil
-	for _, agent := range avoid {
-		check.Avoid = append(check.Avoid, keyPrefix(agent))
-	}
+	check.VerifyPercent = 0
+	check.Avoid = lists.Map(avoid, keyPrefix)
 	slices.Sort(check.Avoid)
 	check.Avoid, check.Features = slices.Compact(check.Avoid), append(check.Features, featureAvoid)
 	return check

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -112,12 +113,7 @@ func (c *Contents) AllBlobs() []jobs.Blob {
 	for _, in := range c.Listed {
 		all = append(all, in.Blob)
 	}
-	seen := make(map[jobs.Blob]bool, len(all))
-	return slices.DeleteFunc(all, func(b jobs.Blob) bool {
-		repeated := seen[b]
-		seen[b] = true
-		return repeated
-	})
+	return lists.Unique(all)
 }
 
 // Shared returns the files that every unit sees.

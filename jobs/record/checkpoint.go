@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -49,9 +50,7 @@ func (c *Checkpoint) Encode() []byte {
 		Job: c.Job[:], Unit: c.Unit, Attempt: c.Attempt, Sequence: c.Sequence,
 		CpuUs: uint64(c.CPU.Microseconds()), Runtime: c.Runtime, Lineage: c.Lineage.proto(),
 	}
-	for _, b := range c.Parts {
-		p.Parts = append(p.Parts, BlobToProto(b))
-	}
+	p.Parts = lists.Map(c.Parts, BlobToProto)
 	return marshal(p)
 }
 
@@ -72,12 +71,8 @@ func DecodeCheckpoint(b []byte) (*Checkpoint, error) {
 	if c.Lineage, err = lineageFromProto(p.GetLineage()); err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "checkpoint: %w", err)
 	}
-	for _, part := range p.GetParts() {
-		blob, err := BlobFromProto(part)
-		if err != nil {
-			return nil, jobs.Errorf(jobs.Invalid, "checkpoint: %w", err)
-		}
-		c.Parts = append(c.Parts, blob)
+	if c.Parts, err = lists.TryMap(p.GetParts(), BlobFromProto); err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "checkpoint: %w", err)
 	}
 	if err := c.Check(); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package record
 
 import (
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -20,8 +21,7 @@ type Fetched struct {
 
 // Encode returns the record's payload.
 func (f *Fetched) Encode() []byte {
-	p := &gridv1.Fetched{Job: f.Job[:], Packs: jobs.IDsToProto(f.Packs)}
-	return marshal(p)
+	return marshal(&gridv1.Fetched{Job: f.Job[:], Packs: jobs.IDsToProto(f.Packs)})
 }
 
 // DecodeFetched reads the payload of a Fetched record.
@@ -35,11 +35,9 @@ func DecodeFetched(b []byte) (*Fetched, error) {
 	if n := len(p.GetPacks()); n == 0 || n > MaxFetchedPacks {
 		return nil, jobs.Errorf(jobs.Invalid, "%s: %d packs, expected 1 to %d", what, n, MaxFetchedPacks)
 	}
-	f := &Fetched{Job: job, Packs: make([]jobs.Digest, len(p.GetPacks()))}
-	for i, pack := range p.GetPacks() {
-		if f.Packs[i], err = jobs.DigestFromBytes(pack); err != nil {
-			return nil, jobs.Errorf(jobs.Invalid, "%s: %w", what, err)
-		}
+	packs, err := lists.TryMap(p.GetPacks(), jobs.DigestFromBytes)
+	if err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "%s: %w", what, err)
 	}
-	return f, nil
+	return &Fetched{Job: job, Packs: packs}, nil
 }

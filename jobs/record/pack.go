@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -122,9 +123,6 @@ func (p *Pack) OpenOutcome(unit uint64, want jobs.Digest) (*OutcomeStream, error
 }
 
 // Digests returns the digests of a unit's outcomes, according to the index.
-func (p *Pack) Digests(unit uint64) (digests []jobs.Digest) {
-	for _, e := range p.units[unit] {
-		digests = append(digests, e.digest)
-	}
-	return digests
+func (p *Pack) Digests(unit uint64) []jobs.Digest {
+	return lists.Map(p.units[unit], func(e packEntry) jobs.Digest { return e.digest })
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"idlegrid/jobs/lists"
 )
 
 // Tool is an entry of the table.
@@ -103,12 +105,7 @@ func (t Tool) DifferenceIn(version string) string {
 
 // Lookup returns the tool that has a program of exactly this name. A path matches nothing.
 func Lookup(program string) (Tool, bool) {
-	for _, t := range All() {
-		if slices.Contains(t.Programs, program) {
-			return t, true
-		}
-	}
-	return Tool{}, false
+	return lists.Find(All(), func(t Tool) bool { return slices.Contains(t.Programs, program) })
 }
 
 // Programs returns the programs of all tools.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -26,12 +27,7 @@ const (
 // Pack returns the same job with its small files in shared blobs, which is faster to transfer. Units and
 // seeds stay the same. It returns b if that is packed already or has few small files.
 func (b *Build) Pack() (*Build, error) {
-	small := 0
-	for _, f := range b.Files {
-		if f.isUserFile && f.Blob.Size < minPackSize/2 {
-			small++
-		}
-	}
+	small := lists.Count(b.Files, func(f File) bool { return f.isUserFile && f.Blob.Size < minPackSize/2 })
 	if b.Manifest.IsPacked() || small < worthPacking {
 		return b, nil
 	}

@@ -115,8 +115,7 @@ func moment(ms int64) *time.Time {
 	if ms == 0 {
 		return nil
 	}
-	at := program.Moment(ms)
-	return &at
+	return new(program.Moment(ms))
 }
 
 // head adds what the owner wants to know first.

@@ -47,6 +47,17 @@ func askOwner(ctx context.Context, state string, f func(context.Context, gridv1.
 	return unreached(state, path, err)
 }
 
+type ownerMethod[Request, Reply any] = func(gridv1.OwnerClient, context.Context, Request, ...grpc.CallOption) (Reply, error)
+
+// callOwner is askOwner for a single call.
+func callOwner[Request, Reply any](ctx context.Context, state string, method ownerMethod[Request, Reply], req Request) (reply Reply, err error) {
+	err = askOwner(ctx, state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
+		reply, err = method(c, ctx, req)
+		return err
+	})
+	return reply, err
+}
+
 // unreached says why nobody answered.
 func unreached(state, path string, err error) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrPermission) {
@@ -101,19 +112,12 @@ func newStopJobs() *cobra.Command {
 	return cmd
 }
 
-func pause(
-	cmd *cobra.Command, state string, args []string, said string,
-	do func(gridv1.OwnerClient, context.Context, *gridv1.PauseRequest, ...grpc.CallOption) (*gridv1.PauseReply, error),
-) error {
+func pause(cmd *cobra.Command, state string, args []string, said string, do ownerMethod[*gridv1.PauseRequest, *gridv1.PauseReply]) error {
 	r, err := pauseOf(args, time.Now())
 	if err != nil {
 		return err
 	}
-	var reply *gridv1.PauseReply
-	err = askOwner(cmd.Context(), state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-		reply, err = do(c, ctx, r)
-		return err
-	})
+	reply, err := callOwner(cmd.Context(), state, do, r)
 	if err != nil {
 		return err
 	}

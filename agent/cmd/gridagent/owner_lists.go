@@ -31,11 +31,7 @@ func newWhy() *cobra.Command {
 	}
 	state, format := program.StateFlag(cmd, "agent"), program.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var reply *gridv1.WhyReply
-		err := askOwner(cmd.Context(), *state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-			reply, err = c.Why(ctx, &gridv1.WhyRequest{})
-			return err
-		})
+		reply, err := callOwner(cmd.Context(), *state, gridv1.OwnerClient.Why, &gridv1.WhyRequest{})
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -23,11 +22,7 @@ func newPanel() *cobra.Command {
 	state := program.StateFlag(cmd, "agent")
 	cmd.Flags().BoolVar(&show, "print", false, "print the address and open nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var r *gridv1.PanelReply
-		err := askOwner(cmd.Context(), *state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-			r, err = c.Panel(ctx, &gridv1.PanelRequest{})
-			return err
-		})
+		r, err := callOwner(cmd.Context(), *state, gridv1.OwnerClient.Panel, &gridv1.PanelRequest{})
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -50,11 +49,7 @@ func newPolicyShow() *cobra.Command {
 	}
 	state, format := program.StateFlag(cmd, "agent"), program.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var r *gridv1.PolicyReply
-		err := askOwner(cmd.Context(), *state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-			r, err = c.Policy(ctx, &gridv1.PolicyRequest{})
-			return err
-		})
+		r, err := callOwner(cmd.Context(), *state, gridv1.OwnerClient.Policy, &gridv1.PolicyRequest{})
 		if err != nil {
 			return err
 		}
@@ -127,11 +122,7 @@ func newPolicyUnset() *cobra.Command {
 
 // setPolicy sets a key, or takes it out for nil, and says what counts then.
 func setPolicy(cmd *cobra.Command, state, key string, value *string) error {
-	var reply *gridv1.SetPolicyReply
-	err := askOwner(cmd.Context(), state, func(ctx context.Context, c gridv1.OwnerClient) (err error) {
-		reply, err = c.SetPolicy(ctx, &gridv1.SetPolicyRequest{Key: key, Value: value})
-		return err
-	})
+	reply, err := callOwner(cmd.Context(), state, gridv1.OwnerClient.SetPolicy, &gridv1.SetPolicyRequest{Key: key, Value: value})
 	if jobs.KindOf(err) == jobs.Invalid && jobs.HintOf(err) == "" {
 		return jobs.WithHint(err, "write it as in a policy file, in quotes: gridagent policy set --help has examples")
 	}

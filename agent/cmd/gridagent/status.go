@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -13,6 +12,8 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -51,10 +52,8 @@ func watchStatus(cmd *cobra.Command, state, format string) error {
 		if err := showStatus(cmd, state, format); err != nil {
 			return err
 		}
-		select {
-		case <-cmd.Context().Done():
+		if !await.Next(cmd.Context(), ticks) {
 			return nil
-		case <-ticks:
 		}
 		if !onScreen && format != program.FormatJSON {
 			fmt.Fprintln(cmd.OutOrStdout(), map[string]string{program.FormatYAML: "---"}[format])
@@ -65,13 +64,9 @@ func watchStatus(cmd *cobra.Command, state, format string) error {
 // showStatus shows all of it to who may read the state folder, and to others what the owner's socket tells.
 func showStatus(cmd *cobra.Command, state, format string) error {
 	var seen *look
-	unseen := askOwner(cmd.Context(), state, func(ctx context.Context, c gridv1.OwnerClient) error {
-		r, err := c.Look(ctx, &gridv1.LookRequest{})
-		seen = lookOf(r)
-		return err
-	})
-	if unseen != nil {
-		seen = nil
+	reply, unseen := callOwner(cmd.Context(), state, gridv1.OwnerClient.Look, &gridv1.LookRequest{})
+	if unseen == nil {
+		seen = lookOf(reply)
 	}
 	_, err := classOf(state)
 	switch {
@@ -238,7 +233,7 @@ func (u *unit) saved(now time.Time) string {
 // state says in one line what the agent does.
 func (s *status) state() string {
 	var text string
-	frozen := s.frozen()
+	frozen := lists.Count(s.Units, func(u unit) bool { return u.Frozen })
 	switch running := len(s.Units) - frozen; {
 	case s.Slots == 0:
 		text = "runs no units"
@@ -262,16 +257,6 @@ func (s *status) state() string {
 		text += fmt.Sprintf("; %s for stewards", waits(uint64(s.Reports), "report"))
 	}
 	return text
-}
-
-// frozen is how many units stand still.
-func (s *status) frozen() (n int) {
-	for _, u := range s.Units {
-		if u.Frozen {
-			n++
-		}
-	}
-	return n
 }
 
 // waits returns such as "1 unit waits" and "2 units wait".

@@ -82,10 +82,7 @@ func (t *tray) look(ctx context.Context) (state, text string) {
 }
 
 func (t *tray) serveClicks(ctx context.Context, item *systray.MenuItem, action Action) {
-	for {
-		if !await.Next(ctx, item.ClickedCh) {
-			return
-		}
+	for await.Next(ctx, item.ClickedCh) {
 		if message, err := action.Run(ctx, t.agent); err != nil {
 			if err := Notify(ctx, message); err != nil {
 				t.log.Warn("cannot show a message", "message", message, "err", err)

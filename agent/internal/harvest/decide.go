@@ -1,6 +1,7 @@
 package harvest
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -63,10 +64,7 @@ type Rule struct {
 }
 
 func (r Rule) short() string {
-	if r.brief != "" {
-		return r.brief
-	}
-	return r.Text
+	return cmp.Or(r.brief, r.Text)
 }
 
 // Mode is what becomes of work.

@@ -130,9 +130,7 @@ type Harvest struct {
 func New(o Options) (*Harvest, error) {
 	h := &Harvest{o: o, woken: make(chan struct{}, 1), calls: make(chan func()), phase: time.Now().Add(-rand.N(OfferEvery))}
 	h.write = func(name string, value any) error { return save(o.State, name, value) }
-	if o.Machine == 0 {
-		h.o.Machine = runtime.NumCPU()
-	}
+	h.o.Machine = cmp.Or(o.Machine, runtime.NumCPU())
 	h.workingPoll, h.policyPoll = fast, policyEvery
 	if pc, ok := o.Signals.(simulated); ok {
 		h.o.Machine = pc.Cores()

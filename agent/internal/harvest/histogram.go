@@ -1,6 +1,9 @@
 package harvest
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // bounds are the upper ends of a Histogram's buckets: around the 100 ms of promise P9 and the 250 ms that disturb.
 var bounds = [...]time.Duration{
@@ -21,10 +24,7 @@ func Bounds() []time.Duration { return bounds[:] }
 // Observe counts one time. A negative one, of a clock that was set, counts as none.
 func (h *Histogram) Observe(d time.Duration) {
 	d = max(0, d)
-	i := 0
-	for i < len(bounds) && d > bounds[i] {
-		i++
-	}
+	i, _ := slices.BinarySearch(bounds[:], d)
 	h.Counts[i]++
 	h.Sum += d
 	h.Max = max(h.Max, d)

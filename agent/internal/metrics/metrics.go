@@ -17,6 +17,7 @@ import (
 
 	"idlegrid/agent/internal/harvest"
 	"idlegrid/agent/internal/worker"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -115,12 +116,7 @@ func (c *Collector) work(to chan<- prometheus.Metric) {
 		to <- prometheus.NewInvalidMetric(running, err)
 		return
 	}
-	frozen := 0
-	for _, r := range s.Running {
-		if r.Frozen {
-			frozen++
-		}
-	}
+	frozen := lists.Count(s.Running, func(r worker.Running) bool { return r.Frozen })
 	gauge(to, running, float64(len(s.Running)-frozen), "running")
 	gauge(to, running, float64(frozen), "frozen")
 }

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -164,9 +165,7 @@ func (o *Owner) Policy() *gridv1.PolicyReply {
 	if s.Policy == nil {
 		return r
 	}
-	for _, w := range s.Policy.Warnings[:min(len(s.Policy.Warnings), maxTexts)] {
-		r.Warnings = append(r.Warnings, cut(w))
-	}
+	r.Warnings = lists.Map(s.Policy.Warnings[:min(len(s.Policy.Warnings), maxTexts)], cut)
 	ineffective := o.o.Harvest.IneffectiveKeys()
 	for _, v := range s.Policy.Settings {
 		setting := settingOf(v)

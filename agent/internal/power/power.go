@@ -54,10 +54,9 @@ func NewKeeper(inhibit Inhibitor, log *slog.Logger) *Keeper {
 
 // Set prevents or allows sleep. It does not block, so it cannot delay the reaction to the owner's input.
 func (k *Keeper) Set(awake bool) {
-	if k.wanted.Swap(awake) == awake {
-		return
+	if k.wanted.Swap(awake) != awake {
+		await.Wake(k.changed)
 	}
-	await.Wake(k.changed)
 }
 
 // Close allows sleep again.

@@ -65,10 +65,7 @@ func (j *Janitor) Run(ctx context.Context, released <-chan struct{}) {
 
 // whileWritable runs a duty periodically. The first run waits for a period too, so that the pool is known by then.
 func (j *Janitor) whileWritable(ctx context.Context, duty func(context.Context)) {
-	for {
-		if !await.Sleep(ctx, backoff.Jitter(maintainEvery)) {
-			return
-		}
+	for await.Sleep(ctx, backoff.Jitter(maintainEvery)) {
 		if j.DiskError() == nil {
 			duty(ctx)
 		}

@@ -6,6 +6,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // Set is blobs that are replicated together: one program, input or pack, or all parts of a checkpoint. It is immutable.
@@ -73,20 +74,10 @@ func (a agents) without(id jobs.AgentID) agents {
 }
 
 // among returns the members that are in the set, in their order.
-func (a agents) among(members []peer.Member) (found []peer.Member) {
-	for _, m := range members {
-		if a.has(m.ID) {
-			found = append(found, m)
-		}
-	}
-	return found
+func (a agents) among(members []peer.Member) []peer.Member {
+	return lists.Filter(members, a.hasMember)
 }
 
-func (a agents) count(match func(jobs.AgentID) bool) (n int) {
-	for _, id := range a {
-		if match(id) {
-			n++
-		}
-	}
-	return n
+func (a agents) count(match func(jobs.AgentID) bool) int {
+	return lists.Count(a, match)
 }

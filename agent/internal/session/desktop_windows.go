@@ -77,8 +77,7 @@ func lockState() *bool {
 	if flags != locked && flags != unlocked {
 		return nil
 	}
-	is := flags == locked
-	return &is
+	return new(flags == locked)
 }
 
 func (windowsDesktop) input() <-chan struct{} { return nil }

@@ -209,8 +209,7 @@ func (r *reporter) send(s state) error {
 	now := time.Now()
 	m := &gridv1.SessionReport{Locked: s.locked, Presenting: s.presenting, SleepAfterSeconds: uint32(s.sleepAfter / time.Second)}
 	if s.input != nil {
-		idle := uint64(max(0, now.Sub(*s.input)) / time.Millisecond)
-		m.IdleMs = &idle
+		m.IdleMs = new(uint64(max(0, now.Sub(*s.input)) / time.Millisecond))
 	}
 	if err := r.stream.Send(m); err != nil {
 		return rpc.FromStatus(<-r.lost) // Send says io.EOF only; Recv says why
@@ -230,6 +229,5 @@ func news(before, now state) bool {
 func differ(a, b *bool) bool { return (a == nil) != (b == nil) || a != nil && *a != *b }
 
 func ago(idle time.Duration) *time.Time {
-	at := time.Now().Add(-max(0, idle))
-	return &at
+	return new(time.Now().Add(-max(0, idle)))
 }

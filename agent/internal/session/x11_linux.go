@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/godbus/dbus/v5"
@@ -71,12 +72,7 @@ func (x *x11) fills() bool {
 	if len(windows) == 0 || windows[0] == 0 {
 		return false
 	}
-	for _, atom := range x.property(xproto.Window(windows[0]), x.states, xproto.AtomAtom) {
-		if xproto.Atom(atom) == x.fullScreen {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(x.property(xproto.Window(windows[0]), x.states, xproto.AtomAtom), uint32(x.fullScreen))
 }
 
 // property returns the numbers of a property, at most 32.

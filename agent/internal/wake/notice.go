@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/when"
@@ -133,9 +134,7 @@ func contentToProto(c Content) *gridv1.SleepNotice {
 	if c.Subnet.IsValid() {
 		p.Subnet = c.Subnet.String()
 	}
-	for _, subnet := range c.Reach[:min(len(c.Reach), MaxReach)] {
-		p.Reaches = append(p.Reaches, subnet.String())
-	}
+	p.Reaches = lists.Map(c.Reach[:min(len(c.Reach), MaxReach)], netip.Prefix.String)
 	if o := c.Availability; o != nil {
 		p.Offer = &gridv1.WakeOffer{Mac: o.MAC, Cores: uint32(o.Cores), Memory: o.Memory, Speed: o.Speed, NativePlatform: o.NativePlatform}
 		p.Offer.Delay = uint32(o.Delay / time.Second)
@@ -217,12 +216,8 @@ func (n *Notice) decodeNetwork(p *gridv1.SleepNotice) (err error) {
 		}
 	}
 	if n.voucher.Role == peer.Coordinator {
-		for _, text := range p.GetReaches() {
-			subnet, err := netip.ParsePrefix(text)
-			if err != nil {
-				return err
-			}
-			n.Reach = append(n.Reach, subnet)
+		if n.Reach, err = lists.TryMap(p.GetReaches(), netip.ParsePrefix); err != nil {
+			return err
 		}
 	}
 	o := p.GetOffer()

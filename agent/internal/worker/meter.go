@@ -3,6 +3,7 @@ package worker
 import (
 	"time"
 
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/when"
 )
 
@@ -49,12 +50,7 @@ func (w *Worker) payers(shards []*shard) (payers []*shard) {
 	if len(payers) > 0 {
 		return payers
 	}
-	for _, s := range shards {
-		if s.leases.Held() > 0 {
-			payers = append(payers, s)
-		}
-	}
-	return payers
+	return lists.Filter(shards, func(s *shard) bool { return s.leases.Held() > 0 })
 }
 
 func (w *Worker) chargeOverhead(now time.Time) {

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -136,11 +137,5 @@ func (c *Client) announceAt(ctx context.Context, m peer.Member, blob arrivalKey)
 	if err != nil {
 		return nil, err
 	}
-	ids := make([]jobs.AgentID, len(reply.GetPredecessors()))
-	for i, raw := range reply.GetPredecessors() {
-		if ids[i], err = jobs.KeyIDFromBytes(raw); err != nil {
-			return nil, err
-		}
-	}
-	return ids, nil
+	return lists.TryMap(reply.GetPredecessors(), jobs.KeyIDFromBytes)
 }

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
 
@@ -167,12 +168,7 @@ func (p *placement) isWaiting() bool {
 	if p.hasAllCopies() || p.isGraceOver() {
 		return false
 	}
-	busy := 0
-	for _, c := range p.candidates {
-		if c.refusals > 0 && !c.isDone {
-			busy++
-		}
-	}
+	busy := lists.Count(p.candidates, func(c *candidate) bool { return c.refusals > 0 && !c.isDone })
 	return p.transfers > 0 || busy > 0 && p.holders+busy >= p.need && p.ctx.Err() == nil
 }
 

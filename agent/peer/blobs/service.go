@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -394,12 +395,8 @@ func headerFromProto(p *gridv1.PutHeader, author jobs.KeyID) (header, error) {
 	if n := len(p.GetKeep()); n > maxKeep {
 		return header{}, jobs.Errorf(jobs.Invalid, "%d blobs to keep, expected at most %d", n, maxKeep)
 	}
-	for _, raw := range p.GetKeep() {
-		d, err := jobs.DigestFromBytes(raw)
-		if err != nil {
-			return header{}, fmt.Errorf("to keep: %w", err)
-		}
-		h.keep = append(h.keep, d)
+	if h.keep, err = lists.TryMap(p.GetKeep(), jobs.DigestFromBytes); err != nil {
+		return header{}, fmt.Errorf("to keep: %w", err)
 	}
 	return h, nil
 }

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"idlegrid/jobs/await"
-
 	"golang.org/x/time/rate"
+
+	"idlegrid/jobs/await"
 )
 
 const (
@@ -143,8 +143,5 @@ func (p paced) Read(b []byte) (int, error) {
 	}
 	// A write to the disk has no context; a chunk waits for seconds at most.
 	werr := wait(context.Background(), p.throttle.diskLimit(), n)
-	if err == nil {
-		err = werr
-	}
-	return n, err
+	return n, cmp.Or(err, werr)
 }

@@ -36,8 +36,7 @@ func (d *Disk) Do(write func() error) error {
 	}
 	defer time.AfterFunc(overdueAfter, func() { await.Wake(d.overdue) }).Stop()
 	err := d.try(write)
-	var known *jobs.Error
-	if err != nil && !errors.Is(err, fs.ErrClosed) && !errors.As(err, &known) {
+	if err != nil && !errors.Is(err, fs.ErrClosed) && !errors.As(err, new(*jobs.Error)) {
 		d.set(err)
 	}
 	return err

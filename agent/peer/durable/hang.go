@@ -22,10 +22,7 @@ var ErrHung = errors.New("its disk does not answer")
 // WatchForHangs calls probe whenever a write is overdue, and fails the disk with ErrHung if that does not return either. probe must do
 // one small write and sync. WatchForHangs returns when ctx ends, even if a probe is still blocked.
 func (d *Disk) WatchForHangs(ctx context.Context, probe func() error) {
-	for {
-		if !await.Next(ctx, d.overdue) {
-			return
-		}
+	for await.Next(ctx, d.overdue) {
 		if d.Err() != nil {
 			continue
 		}

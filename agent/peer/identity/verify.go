@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/when"
 )
 
@@ -72,13 +73,9 @@ func verify(chain [][]byte, root []byte) (verified, error) {
 
 // verifyAnew is verify for a chain that nothing is known of.
 func verifyAnew(chain [][]byte, root []byte) (verified, error) {
-	certs := make([]*x509.Certificate, 0, len(chain)+1)
-	for _, der := range append(slices.Clone(chain), root) {
-		cert, err := parse(der)
-		if err != nil {
-			return verified{}, err
-		}
-		certs = append(certs, cert)
+	certs, err := lists.TryMap(append(slices.Clone(chain), root), parse)
+	if err != nil {
+		return verified{}, err
 	}
 	v := verified{begins: certs[0].NotBefore}
 	v.from, v.until = common(certs)
@@ -170,13 +167,9 @@ func callerOf(leaf *x509.Certificate, root []byte) (Caller, error) {
 // IssuerKey returns the public key of an issuing certificate of the grid, which signs vouchers. It does not look at today's
 // date.
 func IssuerKey(issuing, root []byte) (ed25519.PublicKey, error) {
-	certs := make([]*x509.Certificate, 0, 2)
-	for _, der := range [][]byte{issuing, root} {
-		cert, err := parse(der)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, cert)
+	certs, err := lists.TryMap([][]byte{issuing, root}, parse)
+	if err != nil {
+		return nil, err
 	}
 	from, _ := common(certs)
 	if _, err := pathToRoot(certs, from); err != nil {

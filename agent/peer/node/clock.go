@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -84,10 +85,7 @@ func judge(samples []clockSample) Clock {
 	if n == 0 {
 		return Clock{}
 	}
-	ahead := make([]time.Duration, 0, n)
-	for _, s := range samples {
-		ahead = append(ahead, s.ahead)
-	}
+	ahead := lists.Map(samples, func(s clockSample) time.Duration { return s.ahead })
 	slices.Sort(ahead)
 	low, high := ahead[(n-1)/2], ahead[n/2]
 	median := low + (high-low)/2

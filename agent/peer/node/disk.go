@@ -22,12 +22,7 @@ func (n *Node) Disk() error { return n.disk.Err() }
 // keepDisk lets the pool know while this peer cannot write, so that nobody relies on it, and tries to write until
 // it can again. What it has it still serves.
 func (n *Node) keepDisk(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.disk.Failed():
-		}
+	for await.Next(ctx, n.disk.Failed()) {
 		err := n.Disk()
 		if err == nil {
 			continue // it works again

@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/jobs/await"
 	"idlegrid/jobs/backoff"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -89,11 +90,7 @@ func (n *Node) greet(ctx context.Context, others []peer.Member) {
 	if len(others) > maxGreeted {
 		return
 	}
-	var calls sync.WaitGroup
-	for _, m := range others {
-		calls.Go(func() { n.join(ctx, []string{m.Address}) })
-	}
-	calls.Wait()
+	await.Each(len(others), maxGreeted, func(i int) { n.join(ctx, []string{others[i].Address}) })
 }
 
 // rejoin joins by a few of those who were here before this machine slept: from them it hears that it counts as dead,
@@ -101,10 +98,7 @@ func (n *Node) greet(ctx context.Context, others []peer.Member) {
 func (n *Node) rejoin(ctx context.Context) {
 	others := n.others()
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	var addresses []string
-	for _, m := range others[:min(len(others), askFirst)] {
-		addresses = append(addresses, m.Address)
-	}
+	addresses := lists.Map(others[:min(len(others), askFirst)], func(m peer.Member) string { return m.Address })
 	unseen := n.coordinatorFirst(n.unseen(others))
 	n.join(ctx, append(addresses, unseen[:min(len(unseen), askFirst)]...))
 	n.greet(ctx, n.others())
@@ -173,10 +167,7 @@ func (n *Node) savePeers(others []peer.Member) {
 			return rank
 		}
 		slices.SortStableFunc(others, func(a, b peer.Member) int { return cmp.Compare(rank(a), rank(b)) })
-		here := make([]string, 0, len(others))
-		for _, m := range others {
-			here = append(here, m.Address)
-		}
+		here := lists.Map(others, func(m peer.Member) string { return m.Address })
 		gone := slices.DeleteFunc(slices.Clone(kept), func(a string) bool { return a == n.Address() || slices.Contains(here, a) })
 		first := min(len(here), max(MaxPeers/2, MaxPeers-len(gone)))
 		addresses := slices.Concat(here[:first], gone)

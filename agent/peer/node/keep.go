@@ -159,11 +159,7 @@ func (n *Node) reachable(ctx context.Context, others []peer.Member) (reply *grid
 func (n *Node) askDialBack(ctx context.Context, m peer.Member) (*gridv1.DialBackReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	conn, err := n.Dialer.Conn(m.Address, m.ID)
-	if err != nil {
-		return nil, err
-	}
-	return gridv1.NewMembersClient(conn).DialBack(ctx, &gridv1.DialBackRequest{Address: n.Address()})
+	return n.Ask(ctx, m, gridv1.NewMembersClient, gridv1.MembersClient.DialBack, &gridv1.DialBackRequest{Address: n.Address()})
 }
 
 // setReachable records a verdict on whether peers can call this one. A single failed dial-back is not a verdict.
@@ -281,13 +277,10 @@ func (n *Node) learn(ctx context.Context, w gossip.Wake) error {
 	if !ok {
 		return jobs.Errorf(jobs.NotFound, "it came from %s, which is not in the pool", w.From.Short())
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	conn, err := n.Dialer.Conn(from.Address, from.ID)
+	err := n.callPeer(ctx, from, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return n.Store.Pull(ctx, conn, records.Scope{}, jobs.Digest(w.Job))
+	})
 	if err != nil {
-		return err
-	}
-	if err := n.Store.Pull(ctx, conn, records.Scope{}, jobs.Digest(w.Job)); err != nil {
 		return err
 	}
 	_, err = n.Store.Job(w.Job)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
@@ -104,11 +106,8 @@ func (l *lateReports) syncWithEach(ctx context.Context, peers []peer.Member, sha
 }
 
 func (n *Node) requestRecount(ctx context.Context, coordinator peer.Member, job jobs.JobID) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	conn, err := n.Dialer.Conn(coordinator.Address, coordinator.ID)
-	if err == nil {
-		_, err = gridv1.NewArchiverClient(conn).Recount(ctx, &gridv1.RecountRequest{Job: job[:]})
-	}
-	return err
+	return n.callPeer(ctx, coordinator, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := gridv1.NewArchiverClient(conn).Recount(ctx, &gridv1.RecountRequest{Job: job[:]})
+		return err
+	})
 }

@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	grpcpeer "google.golang.org/grpc/peer"
 
 	"idlegrid/agent/peer"
@@ -15,6 +17,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -49,11 +52,7 @@ func (s *members) List(ctx context.Context, _ *gridv1.ListRequest) (*gridv1.List
 		return nil, err
 	}
 	revoked := s.node.Revocations().Digest()
-	reply := &gridv1.ListReply{Revoked: revoked[:], DataOffline: s.node.Notices.DataOffline()}
-	for _, m := range s.node.Members() {
-		reply.Members = append(reply.Members, memberToProto(m))
-	}
-	return reply, nil
+	return &gridv1.ListReply{Revoked: revoked[:], DataOffline: s.node.Notices.DataOffline(), Members: lists.Map(s.node.Members(), memberToProto)}, nil
 }
 
 // DialBack dials the address and makes sure that the caller itself answers there. Denied and NotFound mean
@@ -115,11 +114,7 @@ func sameMachine(a, b netip.Addr) bool {
 func (s *members) enterDialBack(caller jobs.KeyID) (done func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, ended := range s.dialed {
-		if !ended.IsZero() && time.Since(ended) >= dialBackEvery {
-			delete(s.dialed, id)
-		}
-	}
+	maps.DeleteFunc(s.dialed, func(_ jobs.KeyID, ended time.Time) bool { return !ended.IsZero() && time.Since(ended) >= dialBackEvery })
 	if _, lately := s.dialed[caller]; lately {
 		return nil, jobs.Errorf(jobs.Exhausted, "one dial back at a time, and one a second")
 	}
@@ -218,4 +213,15 @@ func (p PeerPolicy) MayWrite(caller identity.Caller, c blobs.Claim, b jobs.Blob)
 		err = jobs.Errorf(jobs.Invalid, "job %s has no unit %d", c.Job.Short(), c.Unit)
 	}
 	return err
+}
+
+// Ask sends one request to a member. service is the constructor of the method's generated client.
+func (n *Node) Ask[S, Q, R any](
+	ctx context.Context, m peer.Member, service func(grpc.ClientConnInterface) S, method func(S, context.Context, Q, ...grpc.CallOption) (R, error), req Q,
+) (reply R, err error) {
+	conn, err := n.Dialer.Conn(m.Address, m.ID)
+	if err != nil {
+		return reply, err
+	}
+	return method(service(conn), ctx, req)
 }

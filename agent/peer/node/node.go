@@ -29,6 +29,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -429,12 +430,7 @@ func (n *Node) Members() []peer.Member {
 
 // Member finds a member by ID.
 func (n *Node) Member(id jobs.AgentID) (peer.Member, bool) {
-	for _, m := range n.Members() {
-		if m.ID == id {
-			return m, true
-		}
-	}
-	return peer.Member{}, false
+	return lists.Find(n.Members(), func(m peer.Member) bool { return m.ID == id })
 }
 
 // Offer tells others how many cores this peer offers, the newest number before long.
@@ -447,12 +443,9 @@ func (n *Node) Offer(cores int) error {
 
 // Wake tells members of a job with open units. This peer's own hook is called directly.
 func (n *Node) Wake(to []jobs.AgentID, job jobs.JobID) {
-	for i, id := range to {
-		if id == n.ID() {
-			to = append(append([]jobs.AgentID(nil), to[:i]...), to[i+1:]...)
-			call(n.hooks.OnWake, job)
-			break
-		}
+	if i := slices.Index(to, n.ID()); i >= 0 {
+		to = slices.Concat(to[:i], to[i+1:])
+		call(n.hooks.OnWake, job)
 	}
 	for batch := range slices.Chunk(to, gossip.MaxWoken) {
 		n.gossip.Load().Wake(batch, job)

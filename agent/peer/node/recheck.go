@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -48,12 +49,8 @@ func parseRecheck(req *gridv1.RecheckRequest) (shard jobs.ShardID, packs []jobs.
 	if n := len(req.GetPacks()); n > blobs.MaxHave {
 		return shard, nil, jobs.Errorf(jobs.Invalid, "%d packs, expected at most %d", n, blobs.MaxHave)
 	}
-	for _, raw := range req.GetPacks() {
-		d, err := jobs.DigestFromBytes(raw)
-		if err != nil {
-			return shard, nil, err
-		}
-		packs = append(packs, d)
+	if packs, err = lists.TryMap(req.GetPacks(), jobs.DigestFromBytes); err != nil {
+		return shard, nil, err
 	}
 	scope, err := records.ScopeFromProto(req.GetShard())
 	return scope.Shard, packs, err

@@ -95,9 +95,7 @@ func disown(state string, dir *os.Root) error {
 	if inUse {
 		return jobs.Errorf(jobs.Unavailable, "%s is in use", state)
 	}
-	if err = dir.Rename(gridFile, leftFile); errors.Is(err, fs.ErrNotExist) {
-		err = nil // where it was interrupted, or lost
-	}
+	err = durable.IgnoreMissing(dir.Rename(gridFile, leftFile)) // The file is missing if an earlier call was interrupted, or it was lost.
 	if err == nil {
 		err = errors.Join(durable.SyncFolder(dir, "."), Forget(dir))
 	}

@@ -105,10 +105,7 @@ func (n *Node) tell(ctx context.Context, list identity.Revocations, to func(peer
 	await.Each(len(members), maxVisits, func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 		defer cancel()
-		conn, err := n.Dialer.Conn(members[i].Address, members[i].ID)
-		if err == nil {
-			_, err = gridv1.NewMembersClient(conn).Revoked(ctx, list.ToProto())
-		}
+		_, err := n.Ask(ctx, members[i], gridv1.NewMembersClient, gridv1.MembersClient.Revoked, list.ToProto())
 		if err != nil {
 			n.log.Info("cannot send the revocation list; the peer gets it at its next sync", "peer", members[i].ID, "err", err)
 			return

@@ -11,17 +11,13 @@ import (
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // Coordinator returns the coordinator, if it is in the pool.
 func (n *Node) Coordinator() (peer.Member, bool) {
-	for _, m := range n.Members() {
-		if m.Role == peer.Coordinator {
-			return m, true
-		}
-	}
-	return peer.Member{}, false
+	return lists.Find(n.Members(), func(m peer.Member) bool { return m.Role == peer.Coordinator })
 }
 
 // SendCheckIn adds the node's own fields to a request and sends it to the coordinator. It applies and saves the settings in the reply,

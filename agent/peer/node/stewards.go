@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 )
 
 // probedCandidates is how many agents at the top of a shard's ranking are probed with its stewards. If 60 % of the pool are off, these
@@ -41,10 +42,7 @@ func (c *stewardChecks) take() []jobs.ShardID {
 }
 
 func (n *Node) keepCheckingStewards(ctx context.Context) {
-	for {
-		if !await.Next(ctx, n.stewardChecks.due) {
-			return
-		}
+	for await.Next(ctx, n.stewardChecks.due) {
 		g := n.gossip.Load()
 		check := newStewardCheck(n.ID(), n.stewardChecks.take(), n.Members())
 		silent := g.Probe(ctx, check.probed, func(silent []peer.Member) bool { return !check.lacksStewards(silent) })
@@ -77,8 +75,6 @@ func newStewardCheck(self jobs.AgentID, shards []jobs.ShardID, members []peer.Me
 // lacksStewards reports whether at least two stewards of a shard are silent, so that no report can become durable. A single one may
 // only be slow, and workers fail over from it by themselves.
 func (c stewardCheck) lacksStewards(silent []peer.Member) bool {
-	answers := func(m peer.Member) bool { return !slices.Contains(silent, m) }
-	return slices.ContainsFunc(c.stewards, func(stewards []peer.Member) bool {
-		return len(slices.DeleteFunc(slices.Clone(stewards), answers)) >= 2
-	})
+	isSilent := func(m peer.Member) bool { return slices.Contains(silent, m) }
+	return slices.ContainsFunc(c.stewards, func(stewards []peer.Member) bool { return lists.Count(stewards, isSilent) >= 2 })
 }

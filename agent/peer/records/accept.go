@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -403,9 +404,5 @@ func offerFromProto(p *gridv1.Record) (WithChains, error) {
 	if err != nil {
 		return WithChains{}, err
 	}
-	o := WithChains{Record: Record(r)}
-	for _, c := range p.GetChains() {
-		o.Chains = append(o.Chains, c.GetCertificates())
-	}
-	return o, nil
+	return WithChains{Record: Record(r), Chains: lists.Map(p.GetChains(), (*gridv1.Chain).GetCertificates)}, nil
 }

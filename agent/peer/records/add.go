@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
 
@@ -132,11 +133,7 @@ func (a accepted) change() Change {
 
 // announce calls OnChange and OnStatement for records that were added.
 func (s *Store) announce(added []accepted) {
-	changes := make([]Change, len(added))
-	for i, a := range added {
-		changes[i] = a.change()
-	}
-	s.changed(changes...)
+	s.changed(lists.Map(added, accepted.change)...)
 	if s.o.OnStatement != nil && slices.ContainsFunc(added, accepted.isStatement) {
 		s.o.OnStatement()
 	}

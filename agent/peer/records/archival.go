@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -190,9 +191,7 @@ func (s *Store) putTally(tx *stored.Tx, a archival) (changed bool, err error) {
 // changes returns the changes of a written tally. The end of a job that was unknown here is not one.
 func (a archival) changes(wasInMemory bool) (changes []Change) {
 	if wasInMemory {
-		for _, r := range a.missing {
-			changes = append(changes, r.change())
-		}
+		changes = lists.Map(a.missing, accepted.change)
 	}
 	return append(changes, Change{Job: a.job, Archived: true})
 }

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -26,11 +27,8 @@ func (s *Store) PushReports(ctx context.Context, to grpc.ClientConnInterface, sh
 	return s.push(ctx, gridv1.NewRecordsClient(to), Scope{Shard: shard, Reports: true}, reportKeys(shard, ids))
 }
 
-func reportKeys(shard jobs.ShardID, ids []jobs.Digest) (keys []stored.Key) {
-	for _, id := range ids {
-		keys = append(keys, stored.ReportKey(shard, id))
-	}
-	return keys
+func reportKeys(shard jobs.ShardID, ids []jobs.Digest) []stored.Key {
+	return lists.Map(ids, func(id jobs.Digest) stored.Key { return stored.ReportKey(shard, id) })
 }
 
 // push offers stored records in messages of bounded size.

@@ -1,6 +1,9 @@
 package records
 
-import "idlegrid/jobs"
+import (
+	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
+)
 
 // MaxJobIDs bounds the jobs that one request asks about.
 const MaxJobIDs = 100
@@ -23,9 +26,5 @@ func JobIDsFromProto(list [][]byte) ([]jobs.JobID, error) {
 
 // JobIDsToProto returns the IDs of jobs for a request.
 func JobIDsToProto(list []Job) [][]byte {
-	ids := make([][]byte, len(list))
-	for i, job := range list {
-		ids[i] = job.ID[:]
-	}
-	return ids
+	return lists.Map(list, func(job Job) []byte { return job.ID[:] })
 }

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records/internal/archive"
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -228,10 +229,7 @@ func (s *Store) addFrom(ctx context.Context, receive func() (*gridv1.PullReply, 
 // Push offers records to a peer and returns what it refused; what is not refused is on disk there. With
 // fresh, which peers believe of the coordinator only, manifests are new to the grid.
 func Push(ctx context.Context, conn grpc.ClientConnInterface, offers []WithChains, fresh bool) ([]Refusal, error) {
-	req := &gridv1.PushRequest{Fresh: fresh}
-	for _, o := range offers {
-		req.Records = append(req.Records, RecordToProto(o))
-	}
+	req := &gridv1.PushRequest{Fresh: fresh, Records: lists.Map(offers, RecordToProto)}
 	reply, err := gridv1.NewRecordsClient(conn).Push(ctx, req)
 	if err != nil {
 		return nil, err
@@ -281,15 +279,7 @@ func RecordToProto(o WithChains) *gridv1.Record { return recordToProto(o.Record,
 
 // RecordsFromProto reads offers from an RPC; one malformed offer refuses all.
 func RecordsFromProto(list []*gridv1.Record) ([]WithChains, error) {
-	offers := make([]WithChains, 0, len(list))
-	for _, p := range list {
-		o, err := offerFromProto(p)
-		if err != nil {
-			return nil, err
-		}
-		offers = append(offers, o)
-	}
-	return offers, nil
+	return lists.TryMap(list, offerFromProto)
 }
 
 // RefusalsFromProto reads what a peer refused.

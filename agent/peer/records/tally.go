@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records/internal/stored"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -28,13 +29,8 @@ func SignTally(t *gridv1.Tally, coordinator *identity.Identity) (WithChains, err
 }
 
 // Keepers returns the members that a tally or summary names as keepers.
-func Keepers(ids [][]byte, members []peer.Member) (keepers []peer.Member) {
-	for _, m := range members {
-		if archive.IsKeeper(ids, m.ID) {
-			keepers = append(keepers, m)
-		}
-	}
-	return keepers
+func Keepers(ids [][]byte, members []peer.Member) []peer.Member {
+	return lists.Filter(members, func(m peer.Member) bool { return archive.IsKeeper(ids, m.ID) })
 }
 
 // ErrKeepersOff is the error for reading the units of an ended job while no peer can supply its reports.

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -179,11 +180,7 @@ func (b *notebook) drop(n *note) {
 func (b *notebook) dropShard(shard jobs.ShardID, match func(*note) bool) {
 	var gone []*note
 	for _, list := range b.units[shard] {
-		for _, n := range list {
-			if match(n) {
-				gone = append(gone, n)
-			}
-		}
+		gone = append(gone, lists.Filter(list, match)...)
 	}
 	for _, n := range gone {
 		b.drop(n)
@@ -224,9 +221,7 @@ func (b *notebook) savedCPU(shard jobs.ShardID, m *manifest.Manifest, led *ledge
 // all returns the notes of a shard.
 func (b *notebook) all(shard jobs.ShardID) (out []*gridv1.Record) {
 	for _, unit := range b.units[shard] {
-		for _, n := range unit {
-			out = append(out, n.ToProto())
-		}
+		out = append(out, lists.Map(unit, (*note).ToProto)...)
 	}
 	return out
 }

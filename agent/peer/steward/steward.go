@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -177,13 +178,7 @@ func (s *Steward) Circle(job records.Job) []peer.Member {
 		}
 		s.mu.Unlock()
 	}
-	var circle []peer.Member
-	for _, m := range members {
-		if told[m.ID] && m.ID != s.o.Self {
-			circle = append(circle, m)
-		}
-	}
-	return circle
+	return lists.Filter(members, func(m peer.Member) bool { return told[m.ID] && m.ID != s.o.Self })
 }
 
 // Sweep drops the lenders of jobs of which nothing runs any more.

@@ -22,6 +22,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/quantity"
 )
 
@@ -67,10 +68,7 @@ func newAudit() *cobra.Command {
 }
 
 func eventNames() string {
-	var names []string
-	for _, kind := range audit.Kinds() {
-		names = append(names, string(kind))
-	}
+	names := lists.Map(audit.Kinds(), func(kind audit.Kind) string { return string(kind) })
 	return strings.Join(names, ", ")
 }
 

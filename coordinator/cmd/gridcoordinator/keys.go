@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/program"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -86,10 +87,7 @@ func keySheet(views []keyView, wide bool) *program.Sheet {
 	}
 	var rows [][]string
 	for _, v := range views {
-		var tokens []string
-		for _, id := range v.Tokens {
-			tokens = append(tokens, shortID(id))
-		}
+		tokens := lists.Map(v.Tokens, shortID)
 		mail := v.Mail
 		if v.MailOff && mail != "" {
 			mail += " (off)"

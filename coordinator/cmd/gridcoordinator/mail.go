@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/admission"
@@ -54,11 +52,8 @@ func newMailSet() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var reply *gridv1.KeyListReply
-		if err := callCoordinator(cmd.Context(), *state, tokenTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			reply, err = gridv1.NewMailClient(conn).SetAddress(ctx, req)
-			return err
-		}); err != nil {
+		reply, err := callCoordinator(cmd.Context(), *state, tokenTimeout, gridv1.NewMailClient, gridv1.MailClient.SetAddress, req)
+		if err != nil {
 			return err
 		}
 		for _, k := range reply.GetKeys() {
@@ -125,11 +120,9 @@ func newMailTest() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var reply *gridv1.TestMailReply
-		if err := callCoordinator(cmd.Context(), *state, mailTestTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			reply, err = gridv1.NewMailClient(conn).SendTest(ctx, &gridv1.TestMailRequest{Address: address})
-			return err
-		}); err != nil {
+		req := &gridv1.TestMailRequest{Address: address}
+		reply, err := callCoordinator(cmd.Context(), *state, mailTestTimeout, gridv1.NewMailClient, gridv1.MailClient.SendTest, req)
+		if err != nil {
 			return err
 		}
 		if reply.GetProblem() != "" {

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/why"
@@ -16,11 +14,8 @@ import (
 )
 
 func revokeAbsent(cmd *cobra.Command, state string, req *gridv1.RevokeAbsentRequest) error {
-	var reply *gridv1.RevokeAbsentReply
-	if err := callCoordinator(cmd.Context(), state, revokeTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewLifecycleClient(conn).RevokeAbsent(ctx, req)
-		return err
-	}); err != nil {
+	reply, err := callCoordinator(cmd.Context(), state, revokeTimeout, gridv1.NewLifecycleClient, gridv1.LifecycleClient.RevokeAbsent, req)
+	if err != nil {
 		return err
 	}
 	return showAbsent(cmd.OutOrStdout(), reply)

@@ -141,21 +141,23 @@ func mint(dir *os.Root, spec identity.TokenSpec) (string, error) {
 // callTokens calls a method of the coordinator that runs on a state folder.
 func callTokens[Request, Reply any](
 	ctx context.Context, state string, method func(gridv1.TokensClient, context.Context, Request, ...grpc.CallOption) (Reply, error), req Request,
-) (reply Reply, err error) {
-	err = callCoordinator(ctx, state, tokenTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		reply, err = method(gridv1.NewTokensClient(conn), ctx, req)
-		return err
-	})
-	return reply, err
+) (Reply, error) {
+	return callCoordinator(ctx, state, tokenTimeout, gridv1.NewTokensClient, method, req)
 }
 
 // callCoordinator makes one call to the coordinator that runs on a state folder.
-func callCoordinator(ctx context.Context, state string, timeout time.Duration, call func(context.Context, grpc.ClientConnInterface) error) error {
+func callCoordinator[Client, Request, Reply any](
+	ctx context.Context, state string, timeout time.Duration, service func(grpc.ClientConnInterface) Client,
+	method func(Client, context.Context, Request, ...grpc.CallOption) (Reply, error), req Request,
+) (reply Reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := node.WithSelf(state, func(conn grpc.ClientConnInterface) error { return call(ctx, conn) })
+	err = node.WithSelf(state, func(conn grpc.ClientConnInterface) (err error) {
+		reply, err = method(service(conn), ctx, req)
+		return err
+	})
 	if errors.Is(err, node.ErrNotRunning) {
 		err = jobs.WithHint(errNotRunning, "%s", program.HowToStart("gridcoordinator", state))
 	}
-	return err
+	return reply, err
 }

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -76,10 +77,7 @@ func tokenSheet(views []tokenView, wide bool) *program.Sheet {
 	}
 	var rows [][]string
 	for _, v := range views {
-		var keys []string
-		for _, key := range v.Keys {
-			keys = append(keys, shortID(key))
-		}
+		keys := lists.Map(v.Keys, shortID)
 		rows = append(rows, []string{
 			shortID(v.ID), v.Role, v.Class, v.Owner, fmt.Sprintf("%d/%d", v.Used, v.Uses),
 			wording.ZonedMinute(v.Expires), v.State, strings.Join(keys, " "),

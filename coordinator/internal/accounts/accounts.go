@@ -239,11 +239,7 @@ func (j *job) sum() {
 	if uint32(len(j.shards)) < j.all {
 		return
 	}
-	var lists [][]ledger.HourSpend
-	for _, account := range j.shards {
-		lists = append(lists, account)
-	}
-	j.setAccount(addUp(lists))
+	j.setAccount(addUp(slices.Collect(maps.Values(j.shards))))
 }
 
 func (j *job) setAccount(account []ledger.HourSpend) {

@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/restores"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -170,12 +171,7 @@ func (s *Service) checkKey(who identity.Caller) error {
 }
 
 func (s *Service) roomForAgent() error {
-	agents := 0
-	for _, m := range s.o.Members() {
-		if m.Role == peer.Agent {
-			agents++
-		}
-	}
+	agents := lists.Count(s.o.Members(), func(m peer.Member) bool { return m.Role == peer.Agent })
 	if agents >= s.o.Config.MaxAgents {
 		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool has %d agents, its limit; several pools are not built", agents),
 			"max_agents in the coordinator's %s sets the limit, up to 1000", ConfigFile)
@@ -246,9 +242,7 @@ func (s *Service) issue(csr []byte, g identity.Grant) (*gridv1.EnrolReply, error
 			return nil, err
 		}
 	}
-	for _, m := range s.o.Members() {
-		reply.Peers = append(reply.Peers, m.Address)
-	}
+	reply.Peers = lists.Map(s.o.Members(), func(m peer.Member) string { return m.Address })
 	return reply, nil
 }
 

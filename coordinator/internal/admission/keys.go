@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/mailrelay"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
@@ -86,10 +87,7 @@ func (c *Config) read(text []byte) error {
 }
 
 func (c *Config) readKeys(r *yamlfile.Reader, f yamlfile.Field) {
-	var known []string
-	for _, k := range keys() {
-		known = append(known, k.name)
-	}
+	known := lists.Map(keys(), func(k key) string { return k.name })
 	fields, _ := r.Fields(f, known)
 	for _, k := range keys() {
 		if f, there := fields[k.name]; there {

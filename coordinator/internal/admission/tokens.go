@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -189,11 +190,8 @@ func (s *Service) findToken(b *bbolt.Bucket, name string) (*gridv1.TokenState, e
 	return tokens[slices.Index(ids, id)], nil
 }
 
-func tokenIDs(tokens []*gridv1.TokenState) (ids []string) {
-	for _, token := range tokens {
-		ids = append(ids, token.GetId())
-	}
-	return ids
+func tokenIDs(tokens []*gridv1.TokenState) []string {
+	return lists.Map(tokens, (*gridv1.TokenState).GetId)
 }
 
 // matchTokenID returns the only ID that starts with a prefix, in any case. ids may repeat. The hint goes into errors.

@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/peer/simnet"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/coordinator"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/testenv"
 )
 
@@ -141,13 +142,7 @@ func (g *Grid) Identity(grant identity.Grant) *identity.Identity {
 
 // On returns the agents that are on.
 func (g *Grid) On() []*Machine {
-	var on []*Machine
-	for _, m := range g.Agents {
-		if m.On() {
-			on = append(on, m)
-		}
-	}
-	return on
+	return lists.Filter(g.Agents, (*Machine).On)
 }
 
 // Machine returns the running agent that a member is, or nil.

@@ -28,6 +28,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -116,13 +117,7 @@ func (m *Machine) Agent() *agent.Agent { return m.agent }
 
 // Eligible returns how many agents the machine sees that may keep records.
 func (m *Machine) Eligible() int {
-	n := 0
-	for _, o := range m.node.Members() {
-		if o.Eligible() {
-			n++
-		}
-	}
-	return n
+	return lists.Count(m.node.Members(), peer.Member.Eligible)
 }
 
 // Enrol makes a key in the state folder and has the grid's authority certify it, as redeeming a token does.

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -38,11 +39,7 @@ func (s *Service) List(ctx context.Context, req *gridv1.GroupListRequest) (*grid
 			visible = append(visible, group)
 		}
 	})
-	reply := &gridv1.GroupListReply{}
-	for _, group := range visible {
-		reply.Groups = append(reply.Groups, s.state(group))
-	}
-	return reply, err
+	return &gridv1.GroupListReply{Groups: lists.Map(visible, s.state)}, err
 }
 
 // Add adds machines and submitters to a group. After an error nothing has changed.
@@ -61,11 +58,9 @@ func (s *Service) Add(ctx context.Context, req *gridv1.GroupChange) (*gridv1.Gro
 	if err != nil {
 		return nil, err
 	}
-	submitters := make([]string, len(req.GetSubmitters()))
-	for i, name := range req.GetSubmitters() {
-		if submitters[i], err = s.submitterEntry(name); err != nil {
-			return nil, err
-		}
+	submitters, err := lists.TryMap(req.GetSubmitters(), s.submitterEntry)
+	if err != nil {
+		return nil, err
 	}
 	s.o.Restores.Check(ctx, time.Now()) // The reply shows whether the group is suspended.
 	revoked, now := s.o.Store.Revoked(), time.Now()

@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/restores"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -166,13 +167,8 @@ func printableUpTo(s string, limit int) string {
 
 // Run keeps the entries up to date between check-ins, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.namesakesChanged:
-			s.checkInNamesakes(ctx)
-		}
+	for await.Next(ctx, s.namesakesChanged) {
+		s.checkInNamesakes(ctx)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/why"
@@ -155,10 +156,7 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 func (s *Service) Refresh(ctx context.Context, id jobs.AgentID, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	conn, err := s.node.Dialer.Conn(address, id)
-	if err == nil {
-		_, err = gridv1.NewManagedClient(conn).Refresh(ctx, &gridv1.RefreshRequest{})
-	}
+	_, err := s.node.Ask(ctx, peer.Member{ID: id, Address: address}, gridv1.NewManagedClient, gridv1.ManagedClient.Refresh, &gridv1.RefreshRequest{})
 	if err != nil {
 		s.log.Debug("an agent did not check in on request", "agent", id, "address", address, "err", err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -47,10 +48,7 @@ func (s *Service) RecordWake(id jobs.AgentID, answered bool) error {
 }
 
 // sanitizeWakeLimits bounds an agent's list. It keeps unknown values, which a newer agent may send.
-func sanitizeWakeLimits(limits []string) (kept []string) {
+func sanitizeWakeLimits(limits []string) []string {
 	const maxLimits = 8
-	for _, limit := range limits[:min(len(limits), maxLimits)] {
-		kept = append(kept, printable(limit))
-	}
-	return kept
+	return lists.Map(limits[:min(len(limits), maxLimits)], printable)
 }

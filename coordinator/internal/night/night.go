@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
 	"idlegrid/jobs/await"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -115,13 +116,9 @@ func (s *Service) WakeForJob(ctx context.Context, req *gridv1.WakeForJobRequest)
 	if err != nil {
 		return nil, err
 	}
-	var holders []jobs.AgentID
-	for _, raw := range req.GetHolders()[:min(len(req.GetHolders()), maxHolders)] {
-		id, err := jobs.KeyIDFromBytes(raw)
-		if err != nil {
-			return nil, err
-		}
-		holders = append(holders, id)
+	holders, err := lists.TryMap(req.GetHolders()[:min(len(req.GetHolders()), maxHolders)], jobs.KeyIDFromBytes)
+	if err != nil {
+		return nil, err
 	}
 	return &gridv1.WakeForJobReply{Waking: uint32(s.Node.WakeForReading(job, req.GetFiles(), holders))}, nil
 }

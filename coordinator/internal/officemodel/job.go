@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
 
@@ -60,12 +61,7 @@ func (o *Office) updateQueue(now time.Time) {
 
 // jobFor shares the PCs equally among the unfinished jobs. It returns nil if there are none.
 func (o *Office) jobFor(pc int) *Job {
-	var open []*Job
-	for _, j := range o.Jobs {
-		if j.Accepted < j.Units {
-			open = append(open, j)
-		}
-	}
+	open := lists.Filter(o.Jobs, func(j *Job) bool { return j.Accepted < j.Units })
 	if len(open) == 0 {
 		return nil
 	}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -40,11 +41,7 @@ type harvestAsOf struct {
 func (s *harvests) get(l *login, now time.Time, read func() (*harvestView, error)) (*harvestView, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key, v := range s.by {
-		if age := now.Sub(v.at); age > harvestLife || age < 0 {
-			delete(s.by, key)
-		}
-	}
+	maps.DeleteFunc(s.by, func(_ jobs.KeyID, v harvestAsOf) bool { return now.Sub(v.at) > harvestLife || now.Before(v.at) })
 	var whose jobs.KeyID
 	if !l.operator() {
 		whose = l.who.ID

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -203,12 +204,7 @@ func (p *Page) findJob(name string, l *login) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	var found []Job
-	for _, j := range all {
-		if l.may(j.Submitter) {
-			found = append(found, j)
-		}
-	}
+	found := lists.Filter(all, func(j Job) bool { return l.may(j.Submitter) })
 	switch len(found) {
 	case 0:
 		return Job{}, missing

@@ -9,6 +9,7 @@ import (
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -82,10 +83,8 @@ func (p *Page) showUnits(r *resultsRequest) error {
 	v.MoreColumns, v.Problem = len(list.Columns)-len(v.Columns), explanation(list.NoParameters)
 	for _, u := range list.Units {
 		row := unitRowOf(u, r.job)
-		row.Reason, row.Values = shorten(row.Reason), nil
-		for _, value := range u.Values[:len(v.Columns)] {
-			row.Values = append(row.Values, shorten(value))
-		}
+		row.Reason = shorten(row.Reason)
+		row.Values = lists.Map(u.Values[:len(v.Columns)], shorten)
 		if u.Preview.LeftOut {
 			v.LeftOut++
 		}

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -60,10 +61,7 @@ func Problems(m *gridv1.EnrolledMachine) (problems []Problem) {
 	if m.GetTooOld() {
 		problems = append(problems, TooOld)
 	}
-	for _, p := range m.GetEntry().GetDetails().GetProblems() {
-		problems = append(problems, describeProblem(p))
-	}
-	return problems
+	return append(problems, lists.Map(m.GetEntry().GetDetails().GetProblems(), describeProblem)...)
 }
 
 // IsImpaired reports whether a machine with these problems has a fault, and not only warnings.

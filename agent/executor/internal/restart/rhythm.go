@@ -3,6 +3,8 @@ package restart
 import (
 	"slices"
 	"time"
+
+	"idlegrid/jobs/lists"
 )
 
 const (
@@ -52,11 +54,6 @@ func (r *rhythm) isBetweenSaves() bool {
 
 // isRegular reports whether several recent gaps lasted at least half as long as the current one, and at least minLength.
 func (r *rhythm) isRegular(minLength time.Duration) bool {
-	repeats := 0
-	for _, g := range r.gaps {
-		if g.length >= max(minLength, r.quiet()/2) {
-			repeats++
-		}
-	}
+	repeats := lists.Count(r.gaps, func(g gap) bool { return g.length >= max(minLength, r.quiet()/2) })
 	return repeats >= minRepeats
 }

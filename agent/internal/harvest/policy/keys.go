@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
@@ -310,9 +311,5 @@ func noPattern(s string) string {
 }
 
 func showList(items []string) string {
-	var quoted []string
-	for _, s := range items {
-		quoted = append(quoted, strconv.Quote(s))
-	}
-	return "[" + strings.Join(quoted, ", ") + "]"
+	return "[" + strings.Join(lists.Map(items, strconv.Quote), ", ") + "]"
 }

@@ -13,16 +13,13 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/yamlfile"
 )
 
 // Keys returns the names of all keys, in the order of the docs.
 func Keys() []string {
-	var names []string
-	for _, k := range keys() {
-		names = append(names, k.name)
-	}
-	return names
+	return lists.Map(keys(), func(k key) string { return k.name })
 }
 
 // SetOwner writes a value of the owner's layer into the state folder, as a file has it; nil takes the key out. The caller

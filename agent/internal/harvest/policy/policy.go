@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -35,11 +36,7 @@ type Setting struct {
 
 // Setting returns the setting of a key; false: there is no such key.
 func (p *Policy) Setting(key string) (Setting, bool) {
-	i := slices.IndexFunc(p.Settings, func(s Setting) bool { return s.Key == key })
-	if i < 0 {
-		return Setting{}, false
-	}
-	return p.Settings[i], true
+	return lists.Find(p.Settings, func(s Setting) bool { return s.Key == key })
 }
 
 // Position formats where a value is set: file:line, or a registry key, which has line 0.

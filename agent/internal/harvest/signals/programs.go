@@ -3,6 +3,8 @@ package signals
 import (
 	"strings"
 	"time"
+
+	"idlegrid/jobs/lists"
 )
 
 // programs looks for programs by name.
@@ -25,13 +27,7 @@ func (p *programs) read(now time.Time) (Reading[[]string], error) {
 
 // matching returns those of the wanted names that run. Case does not matter, nor the ending .exe.
 func matching(wanted []string, running map[string]bool) []string {
-	var found []string
-	for _, name := range wanted {
-		if running[plain(name)] || running[truncated(name)] {
-			found = append(found, name)
-		}
-	}
-	return found
+	return lists.Filter(wanted, func(name string) bool { return running[plain(name)] || running[truncated(name)] })
 }
 
 func plain(name string) string { return strings.TrimSuffix(strings.ToLower(name), ".exe") }

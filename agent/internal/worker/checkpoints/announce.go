@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -51,9 +52,7 @@ func (m *Manager) Announce(req *gridv1.ExchangeRequest, s *Shard, to jobs.AgentI
 	sent := map[*saved]*records.Note{}
 	for _, own := range m.unannounced(s, to, now) {
 		sent[own] = own.notes[0]
-		for _, n := range own.notes {
-			req.Checkpoints = append(req.Checkpoints, n.ToProto())
-		}
+		req.Checkpoints = append(req.Checkpoints, lists.Map(own.notes, (*records.Note).ToProto)...)
 	}
 	for w := range s.withdrawals {
 		if w.atBackup == req.GetAside() {

@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/internal/worker/loop"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // maxDeletedAtOnce bounds the units of one call to the holders.
@@ -76,11 +77,8 @@ func (m *Manager) forget(job jobs.JobID, units []uint64) (holders []jobs.AgentID
 
 // likelyHolders returns the agents that should hold a unit's checkpoints now. Repair may have given them copies that no
 // reference mentions.
-func likelyHolders(unit jobs.UnitID, members []peer.Member) (ids []jobs.AgentID) {
-	for _, m := range peer.CheckpointHolders(unit, members, 2*peer.CheckpointCopies) {
-		ids = append(ids, m.ID)
-	}
-	return ids
+func likelyHolders(unit jobs.UnitID, members []peer.Member) []jobs.AgentID {
+	return lists.Map(peer.CheckpointHolders(unit, members, 2*peer.CheckpointCopies), func(m peer.Member) jobs.AgentID { return m.ID })
 }
 
 func (m *Manager) deleteAtHolders(job jobs.JobID, units []uint64, holders []jobs.AgentID) {

@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/notice"
 )
 
@@ -28,10 +29,7 @@ func (e *Error) WithOverride(override string) error {
 // Repairs lists the hints of some risks, one on each line.
 func Repairs(risks []notice.Notice) string {
 	lines := strings.Split(strings.Join(distinct(risks, func(n notice.Notice) string { return n.Hint }), "\n"), "\n")
-	for i, line := range lines {
-		lines[i] = program.Clean(line)
-	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lists.Map(lines, program.Clean), "\n")
 }
 
 // Describe lists the causes of some risks to results, one on each line.

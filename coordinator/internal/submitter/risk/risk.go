@@ -22,6 +22,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/notice"
 )
 
@@ -107,10 +108,7 @@ func (a Accepted) Remedy(risks []notice.Notice) string {
 	if a.Option == "" {
 		return "pass" + Accepted{Names: names}.Arguments() + advice
 	}
-	names = slices.Concat(a.Names, names)
-	for i, name := range names {
-		names[i] = strconv.Quote(name)
-	}
+	names = lists.Map(slices.Concat(a.Names, names), strconv.Quote)
 	return fmt.Sprintf("set %s to [%s]%s", a.Option, strings.Join(names, ", "), advice)
 }
 

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -22,11 +23,7 @@ type Entry struct {
 
 // ToProto returns the record as the file and the protocol have it.
 func (r Record) ToProto() *gridv1.Record {
-	p := &gridv1.Record{Envelope: r.Envelope.ToProto()}
-	for _, receipt := range r.Receipts {
-		p.Receipts = append(p.Receipts, receipt.ToProto())
-	}
-	return p
+	return &gridv1.Record{Envelope: r.Envelope.ToProto(), Receipts: lists.Map(r.Receipts, record.Envelope.ToProto)}
 }
 
 // FromProto is the inverse of ToProto.
@@ -34,12 +31,8 @@ func FromProto(p *gridv1.Record) (r Record, err error) {
 	if r.Envelope, err = record.FromProto(p.GetEnvelope()); err != nil {
 		return Record{}, err
 	}
-	for _, receipt := range p.GetReceipts() {
-		envelope, err := record.FromProto(receipt)
-		if err != nil {
-			return Record{}, err
-		}
-		r.Receipts = append(r.Receipts, envelope)
+	if r.Receipts, err = lists.TryMap(p.GetReceipts(), record.FromProto); err != nil {
+		return Record{}, err
 	}
 	return r, nil
 }

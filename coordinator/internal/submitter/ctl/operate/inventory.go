@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -200,11 +201,6 @@ func problemNotes(machines []machineView) []string {
 
 // problemCodes returns a machine's cell in the column PROBLEMS.
 func problemCodes(problems []why.Problem) string {
-	var codes []string
-	for _, p := range problems {
-		if !slices.Contains(codes, p.Code) {
-			codes = append(codes, p.Code)
-		}
-	}
-	return strings.Join(codes, ",")
+	codes := lists.Map(problems, func(p why.Problem) string { return p.Code })
+	return strings.Join(lists.Unique(codes), ",")
 }

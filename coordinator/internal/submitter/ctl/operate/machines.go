@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // minMachineDigits is how many digits of its ID name a machine.
@@ -37,9 +38,7 @@ type goneView struct {
 
 func newGoneView(id jobs.AgentID, host string, m why.MayBeGone) goneView {
 	v := goneView{Gone: why.GoneState(m), AbsentSince: why.AbsentDate(m.GetAbsentSince()), goneText: why.DescribeGone(id[:], host, m)}
-	for _, successor := range m.GetSuccessors() {
-		v.Successors = append(v.Successors, hex.EncodeToString(successor))
-	}
+	v.Successors = lists.Map(m.GetSuccessors(), hex.EncodeToString)
 	return v
 }
 

@@ -158,8 +158,7 @@ func share(part, of uint64) *float64 {
 	if of == 0 {
 		return nil
 	}
-	s := float64(part) / float64(of)
-	return &s
+	return new(float64(part) / float64(of))
 }
 
 // csv has a line for each payer, below the names of the columns. Columns are added behind those that there are, before those

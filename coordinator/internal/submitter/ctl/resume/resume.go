@@ -27,6 +27,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/undo"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/manifest"
 )
 
@@ -210,10 +211,8 @@ type Invocation struct {
 
 // NewInvocation takes the command line without the program, and the values that it has read from files or standard input.
 func NewInvocation(args []string, values string) Invocation {
-	words, sum := []string{"gridctl"}, sha256.New()
-	for _, arg := range args {
-		words = append(words, program.QuoteArgument(arg))
-	}
+	words := append([]string{"gridctl"}, lists.Map(args, program.QuoteArgument)...)
+	sum := sha256.New()
 	fmt.Fprintf(sum, "%q%s", args, values)
 	return Invocation{line: console.ShortCommand(strings.Join(words, " "), console.LongCommandWidth), fingerprint: hex.EncodeToString(sum.Sum(nil))}
 }

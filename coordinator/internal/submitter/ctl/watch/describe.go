@@ -165,8 +165,7 @@ func newManifestView(m *manifest.Manifest) manifestView {
 		v.Env = append(v.Env, envView(e))
 	}
 	if !m.Stdin.IsZero() {
-		stdin := content(m.Stdin)
-		v.Stdin = &stdin
+		v.Stdin = new(content(m.Stdin))
 	}
 	v.Group = m.Group.NameOrEmpty()
 	if c := m.Combine; c != nil && !m.IsEncrypted() {

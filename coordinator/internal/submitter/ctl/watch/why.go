@@ -20,6 +20,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
+	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // NewWhyCommand returns gridctl why.
@@ -141,9 +143,7 @@ func noteOfflineKeepers(ctx context.Context, con *console.Console, tracker *prog
 	if s.Offline == 0 {
 		return nil
 	}
-	for _, id := range tracker.OfflineKeepers(ctx, s.Active()) {
-		ids = append(ids, id.Short())
-	}
+	ids = lists.Map(tracker.OfflineKeepers(ctx, s.Active()), jobs.AgentID.Short)
 	if len(ids) > 0 {
 		con.Infof("the reports of finished units are on these absent PCs, which gridctl nodes --all names: %s", strings.Join(ids, " "))
 	}

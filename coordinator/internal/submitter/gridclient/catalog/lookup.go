@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 )
 
 // suggestedNames is how many of the user's last job names are compared with a mistyped one.
@@ -102,7 +103,7 @@ func errNoSuchJob(all []records.Job, name string) error {
 	for _, j := range all {
 		names = append(names, j.Manifest.Name)
 	}
-	if near := wording.Suggest(name, connection.Unique(names)); name != "" && len(near) > 0 {
+	if near := wording.Suggest(name, lists.Unique(names)); name != "" && len(near) > 0 {
 		return jobs.WithHint(err, "did you mean %s?", wording.Either(near))
 	}
 	return jobs.WithHint(err,

@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -82,7 +83,7 @@ func (c *Conn) findPeers(ctx context.Context) error {
 	if err != nil && jobs.KindOf(err) != jobs.Corrupt { // A damaged list is only a cache, and is rewritten below.
 		return err
 	}
-	found, err := c.trustedListing(ctx, Unique(append(slices.Clone(c.known.Coordinators), kept...)))
+	found, err := c.trustedListing(ctx, lists.Unique(append(slices.Clone(c.known.Coordinators), kept...)))
 	if err != nil {
 		return err
 	}
@@ -92,12 +93,9 @@ func (c *Conn) findPeers(ctx context.Context) error {
 		c.known.Coordinators = append([]string{m.Address}, c.known.Coordinators...) // The coordinator has moved, and it renews certificates.
 		_ = node.SaveGrid(c.config, c.known)                                        // If the disk is full, the next client gets the address from the pool again.
 	}
-	var seen []string
-	for _, m := range c.Members() {
-		seen = append(seen, m.Address)
-	}
+	seen := lists.Map(c.Members(), func(m peer.Member) string { return m.Address })
 	// Those seen before stay behind the others: a peer that has just started sees nobody but itself.
-	seen = Unique(append(seen, kept...))
+	seen = lists.Unique(append(seen, kept...))
 	if !slices.Equal(seen[:min(len(seen), node.MaxPeers)], kept) { // An unchanged list needs no write.
 		_ = node.SavePeers(c.config, seen) // If the disk is full, the next command only takes longer to find a peer.
 	}
@@ -107,16 +105,6 @@ func (c *Conn) findPeers(ctx context.Context) error {
 // HasStewards reports whether a view of the pool has anybody who keeps records.
 func HasStewards(members []peer.Member) bool {
 	return slices.ContainsFunc(members, peer.Member.Eligible)
-}
-
-// Unique leaves the first of each.
-func Unique(list []string) []string {
-	seen := map[string]bool{}
-	return slices.DeleteFunc(list, func(s string) bool {
-		again := seen[s]
-		seen[s] = true
-		return again
-	})
 }
 
 // list asks the peer at an address who is in the pool, and who is revoked.

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 )
 
 // WatchOptions describe a subscription to the client's poll loop.
@@ -140,10 +141,7 @@ func pollOnce(ctx context.Context, follower *Follower, watches []*Watch) time.Du
 		return slices.Concat(runs...)
 	}, slices.ContainsFunc(watches, func(w *Watch) bool { return !w.options.Passive }))
 	if wasUnreachable && !follower.outage.isLong() {
-		select {
-		case <-ctx.Done():
-		case <-time.After(reconnectTime):
-		}
+		await.Sleep(ctx, reconnectTime)
 	}
 	delay := maxPollDelay
 	for i, w := range watches {

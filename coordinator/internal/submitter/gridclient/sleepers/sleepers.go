@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/submitter/gridclient/connection"
 	"idlegrid/jobs"
+	"idlegrid/jobs/await"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -90,10 +91,8 @@ func (w *Waker) WakeUntil(ctx context.Context, goal Goal, holders []jobs.AgentID
 		if !w.Request(ctx, goal, holders) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, PollEvery) {
 			return
-		case <-time.After(PollEvery):
 		}
 		if w.conn.RefreshPoolAfter(ctx, PollEvery/2) == nil && arrived() { // If no peer answers, the next request ends the wait.
 			w.backoff.reached(goal)
