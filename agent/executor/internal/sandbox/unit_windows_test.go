@@ -254,3 +254,13 @@ func TestUnitsKnowTheSystemFolders(t *testing.T) {
 		t.Errorf("got %q, want %q; failure %v, error %v", r.Outcome.Stdout, want, r.Failure, err)
 	}
 }
+
+func TestUnitsStartInASubfolder(t *testing.T) {
+	pool, prog, _ := setUp(t)
+	u := helper("list", "../texts")
+	prog.StartFolder, u.Args[0] = "sims", "../"+u.Args[0]
+	prog.Command, u.Inputs = u.Args[0], []executor.File{{Path: "texts/a", Source: prog.Stdin, Size: 5}}
+	if r, err := pool.Run(t.Context(), prog, u); err != nil || string(r.Outcome.Stdout) != "[a]" {
+		t.Errorf("got %s; failure %v, error %v", r.Outcome.Stdout, r.Failure, err)
+	}
+}

@@ -12,7 +12,7 @@ import (
 	"idlegrid/jobs/smallfile"
 )
 
-// Activate puts the programs of an environment first on this process's PATH, where all discovery looks for them.
+// Activate puts the programs of an environment first on this process's PATH, where all discovery searches.
 func Activate(prefix string) error {
 	folders, search := []string{"bin"}, ""
 	if runtime.GOOS == "windows" {
@@ -51,7 +51,7 @@ func findUpwards(dir, name string) string {
 var pinnedVersion = regexp.MustCompile(`(?m)^(?:cpython[-@]|version(?:_info)? *= *)?(\d+\.\d+)`)
 
 // PythonVersion returns the minor version of Python that an environment has, or else that the project in an absolute folder asks for. It
-// returns "" if neither tells. prefix may be empty.
+// returns "" if that is unknown. prefix may be empty.
 func PythonVersion(prefix, dir string) (string, error) {
 	files := []string{findUpwards(dir, ".python-version"), findUpwards(dir, ".venv/pyvenv.cfg")}
 	if e, err := condaenv.Open(prefix); prefix != "" && err == nil && e.Version("python") != "" {

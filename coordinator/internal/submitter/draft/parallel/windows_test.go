@@ -142,3 +142,12 @@ func FuzzTokensKeepTheCommand(f *testing.F) {
 		}
 	})
 }
+
+func TestWindowsPathsAboveTheCurrentFolder(t *testing.T) {
+	inWindowsProject(t)
+	t.Chdir("scripts")
+	j, err := Translate(strings.Fields(`f {} ..\out\{/} ::: ..\data\a*`), nil, Options{Caller: cmdExe})
+	if must(t, err); commandsOf(j) != "f ../data/a.csv ../out/a.csv" || !slices.Equal(j.Definition.Inputs, []string{"${arg}"}) {
+		t.Errorf("runs %s with the inputs %q", commandsOf(j), j.Definition.Inputs)
+	}
+}
