@@ -36,7 +36,7 @@ def script_of_function(function: FunctionType) -> tuple[Script, set[str]]:
     The set has the strings of its variables that the script lacks.
     """
     code = function.__code__
-    variables = {name: function.__globals__[name] for name in _names_in(code) if name in function.__globals__}
+    variables = {name: function.__globals__[name] for name in _names_in(code) if name in function.__globals__ and name != "__file__"}
     variables |= {name: cell.cell_contents for name, cell in zip(code.co_freevars, function.__closure__ or ()) if not _is_empty(cell)}
     literals, others, strings = [], set(), set()
     for name, value in sorted(variables.items()):

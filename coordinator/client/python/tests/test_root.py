@@ -84,7 +84,8 @@ def f():
 
     def test_a_string_and_the_scripts_own_name_lead_to_files(self):
         self.assertEqual(self.call("def f(name): return open(name).read()", str(self.project / "data/a.txt"), send_folder=False), "3")
-        self.assertEqual(self.call("def f(): return (Path(__file__).parent / 'data/b.txt').read_text()", send_folder=True), "4")
+        self.assertEqual(self.call("def f(): return (Path(__file__).parent / 'data/b.txt').read_text()", send_folder=False,
+                                   inputs="data"), "4")
 
     def test_other_calls_do_not_get_the_path(self):
         self.assertNotEqual(self.call("def f(_): return os.getcwd()", self.project / "data/a.txt", send_folder=False), str(self.project))

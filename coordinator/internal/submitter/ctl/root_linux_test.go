@@ -24,6 +24,7 @@ func TestATerminalOffersTheRootOnlyInARepository(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "run.sh"), `. ../rates.sh; echo "result $((rate * $1))"`)
 	writeFile(t, filepath.Join(dir, "..", "rates.sh"), "rate=3")
 	const run, question = "gridctl parallel --local --send-folder sh run.sh ::: 2", `reaches outside its folder, for \.\./rates\.sh.*Make \S*/repository/study the job's folder\?`
+	const yaml = "gridctl run job.yaml --unit 0"
 	for _, step := range []struct {
 		command, answer string
 		questions       int
@@ -34,6 +35,11 @@ func TestATerminalOffersTheRootOnlyInARepository(t *testing.T) {
 		{run, "y", 1, question + `.*result 6.*exit code 0`},
 		{run + " </dev/null", "", 0, `result 6.*exit code 0`},
 		{"cp run.sh other.sh; " + strings.Replace(run, "run.sh", "other.sh", 1) + " </dev/null", "", 0, `pass --root.*exit code 1`},
+		{"gridctl parallel --local cat ::: ../rates.sh", "y", 1, `rate=3.*exit code 0`},
+		{`echo '{name: j, units: 1, command: cat ../rates.sh, inputs: ../rates.sh}' >job.yaml; ` + yaml + " </dev/null", "", 0, `pass --root.*exit code 1`},
+		{yaml, "y", 1, `rate=3.*exit code 0`},
+		{yaml + " </dev/null", "", 0, `rate=3.*exit code 0`},
+		{"sed -i 's/^{/{send_folder: true, /' job.yaml; " + yaml + " </dev/null", "", 0, `pass --root.*exit code 1`},
 		{"gridctl forget-answers; " + run, "n", 1, `exit code 1`},
 	} {
 		seen := inShell(t, dir, step.command, step.answer)

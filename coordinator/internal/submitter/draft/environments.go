@@ -2,6 +2,7 @@ package draft
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
 	"idlegrid/coordinator/internal/submitter/projectenv"
+	"idlegrid/coordinator/internal/submitter/standin"
 	"idlegrid/jobs"
 	"idlegrid/jobs/notice"
 )
@@ -29,6 +31,8 @@ func (d *Draft) activateEnvironment(ctx context.Context, o *Options) error {
 		switch prefix, err := projectenv.Find(ctx, e, dir); {
 		case err != nil && hasRun:
 			return err
+		case err != nil && e.IsGuarded && errors.Is(err, projectenv.ErrMissing): // A direct run skips it too.
+			d.Spec.Followed.Environments = slices.DeleteFunc(d.Spec.Followed.Environments, func(other calls.Environment) bool { return other == e })
 		case err != nil:
 			missing = err
 		case chosen != "" && prefix != chosen:
@@ -75,7 +79,7 @@ func (d *Draft) checkEnvironmentIsSent(o *Options) {
 	if d.line != nil {
 		remedy = "list them with -p or --environment"
 	}
-	if slices.ContainsFunc(d.Spec.Followed.Calls, func(c calls.Call) bool { return c.Program == "module" }) {
+	if d.Spec.Followed.LoadsModules {
 		o.Notify(notice.OtherProgram.About("module").Newf("the job calls module, which the PCs lack").
 			WithHint("remove that line; the job's packages take the place of a cluster's modules"))
 	}
@@ -83,7 +87,7 @@ func (d *Draft) checkEnvironmentIsSent(o *Options) {
 	case len(request.Platforms) > 0:
 	case d.Spec.EnvironmentFile == jobfile.ActiveEnvironment:
 		o.Notify(notice.OtherProgram.About("python").Newf("no active environment has the job's programs").WithHint("activate one, or start gridctl with uv run or pixi run"))
-	case len(list.Environments)+len(list.StandIns) > 0:
+	case len(list.Environments) > 0 || slices.Contains(list.StandIns, standin.Tools):
 		o.Notify(notice.OtherProgram.About("python").Newf("the job uses uv, pixi, conda or a venv, but has no packages").WithHint(remedy))
 	}
 }

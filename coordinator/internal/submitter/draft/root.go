@@ -53,6 +53,9 @@ func (d *Draft) chooseRoot(ctx context.Context, document *jobfile.Document, opti
 	root = filepath.Join(trial.StartDir(), strings.Repeat("../", levels))
 	if isRepository {
 		j := offer.Job{Dir: document.Dir(), Script: ownCodeOf(trial), Group: trial.Job.Group.NameOrEmpty()}
+		if d.line == nil { // Another or an edited job.yaml may send any file of the root, so it needs a yes of its own.
+			j.Script = document.Digest().String()
+		}
 		reason := describeMissing("The job reaches outside its folder, for ", needs) + "."
 		agrees, err := offer.AgreesToRoot(ctx, j, root, notice.Infof("%s", reason).String(), offer.Options{Answers: o.Folder.Answers, Terminal: o.Folder.Terminal, Notify: o.Notify})
 		if agrees || err != nil {

@@ -6,9 +6,12 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
+	"idlegrid/coordinator/internal/submitter/draft/offer"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs/smallfile"
 )
 
@@ -53,7 +56,13 @@ var pinnedVersion = regexp.MustCompile(`(?m)^(?:cpython[-@]|version(?:_info)? *=
 // PythonVersion returns the minor version of Python that an environment has, or else that the project in an absolute folder asks for. It
 // returns "" if that is unknown. prefix may be empty.
 func PythonVersion(prefix, dir string) (string, error) {
-	files := []string{findUpwards(dir, ".python-version"), findUpwards(dir, ".venv/pyvenv.cfg")}
+	var files []string
+	top, _ := offer.HighestRoot(dir)
+	for _, name := range []string{".python-version", ".venv/pyvenv.cfg"} {
+		if file := findUpwards(provenance.Resolved(dir), name); strings.HasPrefix(file, top) { // That of a home folder concerns no project.
+			files = append(files, file)
+		}
+	}
 	if e, err := condaenv.Open(prefix); prefix != "" && err == nil && e.Version("python") != "" {
 		return pinnedVersion.FindString(e.Version("python")), nil
 	} else if prefix != "" {

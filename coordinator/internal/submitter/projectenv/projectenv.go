@@ -22,6 +22,9 @@ import (
 	"idlegrid/jobs"
 )
 
+// ErrMissing is wrapped in the error of Find for an environment that its tool would first create or update.
+var ErrMissing = errors.New("the environment is missing or out of date")
+
 // Find returns the absolute path of an environment. dir is the command's working directory.
 func Find(ctx context.Context, e calls.Environment, dir string) (prefix string, err error) {
 	create := "python -m venv " + e.Name
@@ -44,7 +47,7 @@ func Find(ctx context.Context, e calls.Environment, dir string) (prefix string, 
 		prefix = filepath.Join(dir, prefix)
 	}
 	if prefix == "" || pythonenv.DirOf(filepath.Join(prefix, "python")) != prefix {
-		return "", jobs.WithHint(fmt.Errorf("%s: the environment is missing or out of date", e), "run `%s`, or list the packages with -p or --environment", create)
+		return "", jobs.WithHint(fmt.Errorf("%s: %w", e, ErrMissing), "run `%s`, or list the packages with -p or --environment", create)
 	}
 	hasVariables, err := hasOwnVariables(prefix)
 	if hasVariables && prefix != os.Getenv("CONDA_PREFIX") {
@@ -100,6 +103,9 @@ type change struct{ Action, Version string }
 func (c change) addsRelease() bool { return c.Action == "installed" && c.Version != "" }
 
 func findUV(ctx context.Context, e calls.Environment, dir string) (prefix, create string, err error) {
+	if file := os.Getenv("UV_ENV_FILE"); file != "" {
+		return "", "", jobs.WithHint(fmt.Errorf("the PCs do not read %s, which UV_ENV_FILE names", file), "unset UV_ENV_FILE, and %s", passVariables)
+	}
 	options := strings.Split(e.Options, "\n")
 	sync := slices.DeleteFunc(append([]string{"uv", "sync"}, options...), func(option string) bool {
 		return slices.Contains([]string{"", "-m", "--module", "-s", "--script", "--no-sync"}, option)

@@ -102,11 +102,27 @@ func TestPythonVersion(t *testing.T) {
 		".venv/pyvenv.cfg": "home = /opt/3.1\nversion_info = 3.9.2", "pinned/.python-version": "# ours\ncpython@3.10.4", "named/.python-version": "system",
 		"venv/pyvenv.cfg": "version = 3.11.7", "conda/conda-meta/python-3.12.1-0.json": "",
 	})
+	t.Setenv("HOME", t.TempDir())
 	for _, c := range []struct{ prefix, dir, want string }{
 		{"", "", "3.9"}, {"", "/pinned/sub", "3.10"}, {"", "/named", "3.9"}, {root + "/venv", "/pinned", "3.11"}, {root + "/conda", "/pinned", "3.12"},
 	} {
 		if got, err := PythonVersion(c.prefix, root+c.dir); got != c.want || err != nil {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
+	}
+}
+
+func TestAHomeFolderPinsNoProject(t *testing.T) {
+	home := newProject(t, map[string]string{".python-version": "3.9", "study/fit.py": ""})
+	t.Setenv("HOME", home)
+	if got, err := PythonVersion("", home+"/study"); got != "" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestUVWithAFileOfVariablesIsRefused(t *testing.T) {
+	t.Setenv("UV_ENV_FILE", ".env")
+	if _, err := Find(t.Context(), calls.Environment{Tool: "uv", IsRun: true}, t.TempDir()); !strings.Contains(jobs.HintOf(err), "unset UV_ENV_FILE") {
+		t.Errorf("got %v", err)
 	}
 }

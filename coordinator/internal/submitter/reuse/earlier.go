@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -47,9 +48,16 @@ func digestOfNames(names []string) jobs.Digest {
 }
 
 // mayHaveSkipped reports whether a unit may have left out work because it found earlier outputs. Its result would then be wrong once
-// those are deleted.
+// those are deleted. An output that it has not written again may be a cache of all units, so the others of this run are forgotten too.
 func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	returned := r.Paths()
-	isLacking := func(name string) bool { return !slices.Contains(returned, name) }
-	return len(j.unkeyed) > 0 && len(returned) == 0 || slices.ContainsFunc(j.unkeyed[unit], isLacking)
+	if !slices.ContainsFunc(j.unkeyed[unit], func(name string) bool { return !slices.Contains(returned, name) }) {
+		return len(j.unkeyed) > 0 && len(returned) == 0
+	}
+	j.forgetOnce.Do(func() {
+		if err := j.Forget(j.Missing); err != nil {
+			j.notify(notice.Warningf("a later job may reuse outdated results, unless it has --fresh: %v", err))
+		}
+	})
+	return true
 }

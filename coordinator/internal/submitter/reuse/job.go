@@ -43,6 +43,7 @@ type Job struct {
 	unkeyed    map[uint64][]string // see Project.UnkeyedOutputs
 	selected   time.Time
 	warnOnce   sync.Once
+	forgetOnce sync.Once // see mayHaveSkipped
 }
 
 // Options control Store.Select.

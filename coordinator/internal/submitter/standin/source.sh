@@ -13,6 +13,7 @@ idlegrid_file=${*:$2+3:1}
 case $idlegrid_file in
 activate | */bin/activate | */etc/profile.d/conda.sh | */etc/profile.d/mamba.sh)
 	if [ ! -f "$idlegrid_file" ]; then
+		export VIRTUAL_ENV=$CONDA_PREFIX
 		# shellcheck disable=SC2329 # The job's script may call it.
 		deactivate() { :; }
 		return 0

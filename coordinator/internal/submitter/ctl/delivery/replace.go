@@ -49,7 +49,7 @@ func (o *Options) askToReplace(ctx context.Context, con *console.Console, clash 
 	if o.Replace || o.hasAsked || !user.IsFree() {
 		return false, nil
 	}
-	answer, err := offer.NewTerminal(user, con.Stderr).Ask(ctx, console.Clean(clash)+"\ncontinue with --replace? [y/N] ")
+	answer, err := offer.NewTerminal(user, con.Stderr).Ask(ctx, console.Clean(clash)+"\ncontinue with --replace, so that the results overwrite any of your files? [y/N] ")
 	if errors.Is(err, keyboard.ErrNoAnswer) {
 		return false, nil
 	}

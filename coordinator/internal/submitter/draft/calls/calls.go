@@ -38,6 +38,8 @@ type List struct {
 	StandIns []string
 	// Refusal describes the first such command that no stand-in can honour. It is zero if there is none.
 	Refusal Refusal
+	// LoadsModules is set if the command calls a cluster's module without testing for it.
+	LoadsModules bool
 	// Doubt describes the first command whose calls are unknown, such as `"$TOOL a" in run.sh`. It is empty if the list is complete.
 	Doubt string
 
@@ -150,6 +152,7 @@ func Follow(j Job) List {
 			break
 		}
 	}
+	r.checkSourceStandIn()
 	return r.list
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"mvdan.cc/sh/v3/syntax"
+
 	"idlegrid/coordinator/internal/submitter/standin"
 	"idlegrid/jobs/lazy"
 )
@@ -20,7 +22,9 @@ type Environment struct {
 	Options string
 	// Subject is the program or task of pixi run, or the script of uv run if that declares its own dependencies.
 	Subject string
-	Dir     string // the command's working directory; empty if it is unknown, or outside the job's folder
+	// IsGuarded is set if the script tests something first, usually that the environment exists.
+	IsGuarded bool
+	Dir       string // the command's working directory; empty if it is unknown, or outside the job's folder
 }
 
 func (e Environment) String() string {
@@ -36,9 +40,23 @@ func (r *reader) useEnvironment(e Environment) {
 		e.Dir = "."
 	}
 	e.Name, e.Dir = display(e.Name), cmp.Or(e.Dir, strings.TrimSuffix(r.locate("."), Unknown))
-	if !r.isUsed[e] {
+	if e.IsGuarded = r.isGuarded(); !r.isUsed[e] {
 		r.list.Environments, r.isUsed[e] = append(r.list.Environments, e), true
 	}
+}
+
+// isGuarded reports whether the current command is part of an if, or follows a test and &&.
+func (r *reader) isGuarded() bool {
+	return slices.ContainsFunc(r.ancestors, func(node syntax.Node) bool {
+		_, isIf := node.(*syntax.IfClause)
+		list, isList := node.(*syntax.BinaryCmd)
+		if !isList {
+			return isIf
+		}
+		_, isTest := list.X.Cmd.(*syntax.TestClause)
+		call, isCall := list.X.Cmd.(*syntax.CallExpr)
+		return isTest || isCall && len(call.Args) > 0 && isListed(call.Args[0].Lit(), "[ test command type")
+	})
 }
 
 func (r *reader) needStandIn(name string) {
@@ -142,9 +160,9 @@ func (r *reader) sourceActivation(builtin, name string, args []string) bool {
 	if name == "activate" { // The shell finds it on PATH.
 		script = ""
 	}
-	if script == "" && r.interpreter != "bash" {
+	if script == "" && r.interpreter != "bash" && !r.isGuarded() {
 		r.refuse("the PCs lack "+name+", and only bash can skip it", "run the script with bash, or remove that line")
-	} else if script == "" || script == Unknown {
+	} else if (script == "" || script == Unknown) && (r.interpreter == "bash" || !r.isGuarded()) {
 		r.needStandIn(standin.Source)
 	}
 	if !r.isFile(script) {
@@ -154,4 +172,17 @@ func (r *reader) sourceActivation(builtin, name string, args []string) bool {
 		r.add(Call{Program: builtin, Language: Other, Script: script}) // It only sets variables, but the script would fail without it.
 	}
 	return true
+}
+
+// callerInfo matches the variables in which a sourced file would find standin/source.sh in place of its caller.
+var callerInfo = lazy.Regexp(`BASH_SOURCE\[[1-9]|#BASH_SOURCE\[`)
+
+// checkSourceStandIn refuses the scripts that would notice the stand-in for source.
+func (r *reader) checkSourceStandIn() {
+	for _, c := range r.list.Calls {
+		if c.Language == Shell && c.Script != "" && slices.Contains(r.list.StandIns, standin.Source) && callerInfo().MatchString(r.open(c.Script).text) {
+			r.refuse(c.Script+" reads its caller from BASH_SOURCE, which changes where the PCs skip an activation script",
+				"use $0 there, or remove the activation and activate the environment before you run gridctl")
+		}
+	}
 }

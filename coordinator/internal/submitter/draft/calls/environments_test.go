@@ -43,17 +43,31 @@ func TestEnvironments(t *testing.T) {
 
 func TestFormsThatThePCsCannotHonour(t *testing.T) {
 	for script, want := range map[string]string{
-		"uv run --with rich a.py":            "run.sh: the PCs cannot honour uv run --with",
-		"uv run --env-file=.env a.py":        "uv run --env-file",
-		"uv --directory sub run a.py":        "uv run --directory",
-		"conda run --cwd sub python a.py":    "conda run --cwd",
-		"pixi run 'python a.py | sort'":      "quoted command",
-		"~/.local/bin/uv run a.py":           "~/.local/bin/uv exists only on this computer",
-		"sh -c '. /opt/venv/bin/activate'":   "only bash can skip it",
-		"/opt/conda/bin/conda run -n ml a.R": "exists only on this computer",
+		"uv run --with rich a.py":                                 "run.sh: the PCs cannot honour uv run --with",
+		`source /opt/venv/bin/activate; echo "${BASH_SOURCE[1]}"`: "run.sh reads its caller",
+		"uv run --env-file=.env a.py":                             "uv run --env-file",
+		"uv --directory sub run a.py":                             "uv run --directory",
+		"conda run --cwd sub python a.py":                         "conda run --cwd",
+		"pixi run 'python a.py | sort'":                           "quoted command",
+		"~/.local/bin/uv run a.py":                                "~/.local/bin/uv exists only on this computer",
+		"sh -c '. /opt/venv/bin/activate'":                        "only bash can skip it",
+		"/opt/conda/bin/conda run -n ml a.R":                      "exists only on this computer",
 	} {
 		if got := Follow(jobOf(script)).Refusal; !strings.Contains(got.Reason, want) || got.Hint == "" {
 			t.Errorf("%s: %+v", script, got)
+		}
+	}
+}
+
+func TestGuardedCommands(t *testing.T) {
+	for script, isGuarded := range map[string]bool{
+		"module load r; sh -c '. /opt/venv/bin/activate'":                                                    false,
+		"cd a && module load r; sh -c 'cd a && . /opt/venv/bin/activate'":                                    false,
+		"if command -v module; then module load r; fi; sh -c '[ -d /opt/venv ] && . /opt/venv/bin/activate'": true,
+	} {
+		list := Follow(jobOf(script))
+		if list.LoadsModules == isGuarded || (list.Refusal.Reason == "") != isGuarded || list.Environments[0].IsGuarded != isGuarded {
+			t.Errorf("%s: %+v", script, list)
 		}
 	}
 }

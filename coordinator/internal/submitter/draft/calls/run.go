@@ -116,6 +116,7 @@ func (r *reader) start(words []string, isShebang bool) {
 	if r.runEnvironmentTool(words, isShebang) {
 		return
 	}
+	r.list.LoadsModules = r.list.LoadsModules || program == "module" && !r.isGuarded()
 	r.add(Call{Program: program, ProgramFile: r.awkProgram(words)})
 	_, isWrapper := wrappers[programName(program)]
 	if isWrapper {

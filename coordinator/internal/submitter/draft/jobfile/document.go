@@ -26,6 +26,9 @@ type Document struct {
 // Dir returns the folder at which the job's paths start.
 func (d *Document) Dir() string { return d.dir }
 
+// Digest identifies the job's text.
+func (d *Document) Digest() jobs.Digest { return jobs.DigestOf([]byte(d.body.String())) }
+
 // ReadFile reads the job.yaml at a path. Its error is of type yamlfile.Problems.
 func ReadFile(path string) (*Document, error) {
 	f, err := os.Open(path)

@@ -123,7 +123,7 @@ func (l *Loader) load() {
 func (l *Loader) Spec() *Spec { return l.spec }
 
 // parentFolder matches .. as an element of a path, and Python's ways to a folder two levels up.
-var parentFolder = lazy.Regexp(`(^|[^\w.])\.\.($|[^\w.])|\.parent\.parent|\.parents\[|dirname\([\w.]*dirname`)
+var parentFolder = lazy.Regexp(`(^|[^\w.])\.\.($|[^\w.])|(?s:\.parent.*\.parent)|\.parents\[|dirname\([\w.]*dirname`)
 
 // MentionsParent reports whether the job's command, values or scripts may refer to a folder above.
 func (l *Loader) MentionsParent() bool {

@@ -68,8 +68,8 @@ func (s *Spec) Packages() (environment.Request, []environment.Set) {
 	return s.environment.request, s.environment.sets
 }
 
-// exactPython matches a conda spec that chooses a version of Python.
-var exactPython = lazy.Regexp(`^(\S+::)?python(==?| +=*)\d`)
+// exactPython matches a conda spec that chooses a version of Python, or an upper bound for it.
+var exactPython = lazy.Regexp(`^(\S+::)?python((==?| +=*)\d| *~=|([ >!].*)?<)`)
 
 // PinPython gives the Python packages of EnvironmentFile a minor version of Python, unless the job chooses one. It returns the specs that
 // it has added.
