@@ -139,5 +139,6 @@ def _hint(error: Exception) -> str:
         return "hint: list a package that is imported indirectly in packages=, and such a local module in inputs="
     if isinstance(error, FileNotFoundError):
         return ("hint: a call sees the files and folders that its arguments name as pathlib.Path or as relative strings, "
-                "and those in inputs=. Hidden files need inputs=, and files outside the current folder need Path and allow=")
+                "and those in inputs=. Hidden files need inputs=, and files outside the current folder need root=, "
+                "or Path and allow=")
     return ""
