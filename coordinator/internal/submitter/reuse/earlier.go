@@ -8,7 +8,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -48,16 +47,47 @@ func digestOfNames(names []string) jobs.Digest {
 }
 
 // mayHaveSkipped reports whether a unit may have left out work because it found earlier outputs. Its result would then be wrong once
-// those are deleted. An output that it has not written again may be a cache of all units, so the others of this run are forgotten too.
+// those are deleted.
 func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	returned := r.Paths()
-	if !slices.ContainsFunc(j.unkeyed[unit], func(name string) bool { return !slices.Contains(returned, name) }) {
-		return len(j.unkeyed) > 0 && len(returned) == 0
+	isKept := func(name string) bool { return !slices.Contains(returned, name) }
+	return len(j.unkeyed) > 0 && len(returned) == 0 || slices.ContainsFunc(j.unkeyed[unit], isKept)
+}
+
+// heldKey is where a result of a run with earlier outputs waits until all of those have been written again. One that is not may be a
+// cache that every unit has read.
+func (j *Job) heldKey(key jobs.Digest) jobs.Digest {
+	return jobs.DigestOf(fmt.Appendf(key[:], " held %d", j.selected.UnixNano()))
+}
+
+// releaseHeld makes the held results reusable once each unit that has earlier outputs has a saved result. Another process may have
+// saved some of them. latest is the unit that has just been saved.
+func (j *Job) releaseHeld(latest uint64) error {
+	j.releaseMu.Lock()
+	defer j.releaseMu.Unlock()
+	ready := j.Missing
+	if j.confirmed == len(j.Missing) {
+		ready = []uint64{latest}
 	}
-	j.forgetOnce.Do(func() {
-		if err := j.Forget(j.Missing); err != nil {
-			j.notify(notice.Warningf("a later job may reuse outdated results, unless it has --fresh: %v", err))
+	isSaved := func(key jobs.Digest) bool {
+		t, ok := j.store.trailerOf(key)
+		return ok && t.Selected.Equal(j.selected) && !t.Digest.IsZero()
+	}
+	for ; j.confirmed < len(j.Missing); j.confirmed++ {
+		if n := j.Missing[j.confirmed]; len(j.unkeyed[n]) > 0 {
+			if unit, err := j.Plan.Unit(n); err != nil || !isSaved(j.heldKey(unit.Key)) && !isSaved(unit.Key) {
+				return err
+			}
 		}
-	})
-	return true
+	}
+	for _, n := range ready {
+		unit, err := j.Plan.Unit(n)
+		if err == nil {
+			err = j.store.move(j.heldKey(unit.Key), unit.Key, j.selected)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -43,7 +43,8 @@ type Job struct {
 	unkeyed    map[uint64][]string // see Project.UnkeyedOutputs
 	selected   time.Time
 	warnOnce   sync.Once
-	forgetOnce sync.Once // see mayHaveSkipped
+	releaseMu  sync.Mutex
+	confirmed  int // how many of Missing no longer hold back results; see releaseHeld
 }
 
 // Options control Store.Select.
@@ -206,11 +207,12 @@ func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
 	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() || j.mayHaveSkipped(n, r) {
 		return
 	}
+	t := trailer{Selected: j.selected, Group: j.Plan.Manifest.Group.NameOrEmpty(), ResumedFrom: resumedFrom, OwnOutputs: digestOfNames(j.unkeyed[n])}
 	unit, err := j.Plan.Unit(n)
-	if err == nil {
-		err = j.store.save(unit.Key, r, trailer{
-			Selected: j.selected, Group: j.Plan.Manifest.Group.NameOrEmpty(), ResumedFrom: resumedFrom, OwnOutputs: digestOfNames(j.unkeyed[n]),
-		})
+	if err == nil && len(j.unkeyed) == 0 {
+		err = j.store.save(unit.Key, r, t)
+	} else if err == nil {
+		err = cmp.Or(j.store.save(j.heldKey(unit.Key), r, t), j.releaseHeld(n))
 	}
 	if err != nil {
 		j.warnOnce.Do(func() { j.notify(notice.Warningf("cannot save results for reuse: %v", err)) })

@@ -96,6 +96,17 @@ func (s Store) save(key jobs.Digest, r *results.Result, t trailer) error {
 	})
 }
 
+// move gives a result another key, under the same condition as save. It does nothing if there is no such result.
+func (s Store) move(from, to jobs.Digest, selected time.Time) error {
+	if _, ok := s.trailerOf(from); !ok || s.hasLater(to, selected) {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(s.resultPath(to)), 0o700); err != nil {
+		return err
+	}
+	return durable.RetryWhileOpen(func() error { return os.Rename(s.resultPath(from), s.resultPath(to)) })
+}
+
 // hasLater reports whether a job that was selected later has saved or invalidated a result.
 func (s Store) hasLater(key jobs.Digest, selected time.Time) bool {
 	old, ok := s.trailerOf(key)

@@ -45,18 +45,29 @@ func (r *reader) useEnvironment(e Environment) {
 	}
 }
 
-// isGuarded reports whether the current command is part of an if, or follows a test and &&.
+// isGuarded reports whether the current command is part of an if, follows a test, or may fail as in "|| true".
 func (r *reader) isGuarded() bool {
 	return slices.ContainsFunc(r.ancestors, func(node syntax.Node) bool {
 		_, isIf := node.(*syntax.IfClause)
 		list, isList := node.(*syntax.BinaryCmd)
-		if !isList {
-			return isIf
-		}
-		_, isTest := list.X.Cmd.(*syntax.TestClause)
-		call, isCall := list.X.Cmd.(*syntax.CallExpr)
-		return isTest || isCall && len(call.Args) > 0 && isListed(call.Args[0].Lit(), "[ test command type")
+		return isIf || isList && (isListed(firstWord(list), "[ test command type hash which") ||
+			list.Op == syntax.OrStmt && isListed(firstWord(list.Y.Cmd), "true : echo"))
 	})
+}
+
+// firstWord returns the program with which a command or a list starts, or "".
+func firstWord(command syntax.Command) string {
+	switch command := command.(type) {
+	case *syntax.BinaryCmd:
+		return firstWord(command.X.Cmd)
+	case *syntax.TestClause:
+		return "test"
+	case *syntax.CallExpr:
+		if len(command.Args) > 0 {
+			return command.Args[0].Lit()
+		}
+	}
+	return ""
 }
 
 func (r *reader) needStandIn(name string) {

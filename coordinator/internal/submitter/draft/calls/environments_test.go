@@ -61,9 +61,11 @@ func TestFormsThatThePCsCannotHonour(t *testing.T) {
 
 func TestGuardedCommands(t *testing.T) {
 	for script, isGuarded := range map[string]bool{
-		"module load r; sh -c '. /opt/venv/bin/activate'":                                                    false,
-		"cd a && module load r; sh -c 'cd a && . /opt/venv/bin/activate'":                                    false,
-		"if command -v module; then module load r; fi; sh -c '[ -d /opt/venv ] && . /opt/venv/bin/activate'": true,
+		"module load r; sh -c '. /opt/venv/bin/activate'":                                                                  false,
+		"cd a && module load r; sh -c 'cd a && . /opt/venv/bin/activate'":                                                  false,
+		"hash module && module purge; module load r || true; sh -c '[ -d /opt/venv ] && echo && . /opt/venv/bin/activate'": true,
+		"(cd a) && module load r || exit; sh -c '. /opt/venv/bin/activate || exit 1'":                                      false,
+		"if command -v module; then module load r; fi; sh -c '[ -d /opt/venv ] && . /opt/venv/bin/activate'":               true,
 	} {
 		list := Follow(jobOf(script))
 		if list.LoadsModules == isGuarded || (list.Refusal.Reason == "") != isGuarded || list.Environments[0].IsGuarded != isGuarded {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	goversion "go/version"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,15 +69,19 @@ func (s *Spec) Packages() (environment.Request, []environment.Set) {
 	return s.environment.request, s.environment.sets
 }
 
-// exactPython matches a conda spec that chooses a version of Python, or an upper bound for it.
-var exactPython = lazy.Regexp(`^(\S+::)?python((==?| +=*)\d| *~=|([ >!].*)?<)`)
+// limitedPython matches a conda spec that chooses a version of Python, or an upper bound for it, whose minor version it captures.
+var limitedPython = lazy.Regexp(`^(?:\S+::)?python(?:(?:==?| +=*)\d| *~=|(?:[ >!].*)?<=? *(\d+(?:\.\d+)?))`)
 
 // PinPython gives the Python packages of EnvironmentFile a minor version of Python, unless the job chooses one. It returns the specs that
 // it has added.
 func (s *Spec) PinPython(version string) []string {
 	request, _ := s.Packages()
 	hasPython := len(request.Pip)+len(request.Wheels) > 0 || slices.ContainsFunc(request.Packages, func(spec string) bool { return strings.HasPrefix(spec, "python") })
-	if version == "" || !hasPython || slices.ContainsFunc(request.Packages, exactPython().MatchString) {
+	choosesAnother := func(spec string) bool {
+		match := limitedPython().FindStringSubmatch(spec)
+		return match != nil && (match[1] == "" || goversion.Compare("go"+version, "go"+match[1]) >= 0)
+	}
+	if version == "" || !hasPython || slices.ContainsFunc(request.Packages, choosesAnother) {
 		return nil
 	}
 	s.environment.request.Packages = append(s.environment.request.Packages, "python="+version)

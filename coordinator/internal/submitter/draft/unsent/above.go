@@ -17,9 +17,9 @@ var (
 	// pathAbove captures the leading ../ of a clean path, and the next element.
 	pathAbove      = regexp.MustCompile(`^((?:\.\./)+)([^/]*)`)
 	parentInCode   = regexp.MustCompile(fileParent)
-	assignedParent = regexp.MustCompile(`(?m)^(\w+) *= *(` + fileParent + `)\s*$`)
+	assignedParent = regexp.MustCompile(`(?m)^\s*(\w+) *= *(` + fileParent + `)\s*([#;]|$)`)
 	oneLevel       = regexp.MustCompile(`dirname|\.parent`)
-	folderChange   = regexp.MustCompile(`\b(chdir|setwd)\b|\bcwd *=`)
+	folderChange   = regexp.MustCompile(`\b(chdir|setwd)\b|[(,]\s*cwd *=`)
 )
 
 // Above returns the paths with which the scripts leave Job.Start, but not Job.Dir. They are relative to Job.Start. A path that names
@@ -48,10 +48,13 @@ func Above(j Job, isRepository bool) (found []Missing) {
 			}
 			// The path may start in a subfolder, especially if the start folder has its first element.
 			isAmbiguous, isHere := m.followsCd || changesFolder || isComputed || strings.HasPrefix(path.Dir(m.script), j.Start+"/"), match[2] != "" && exists(match[2])
+			isThere := match[2] != "" && exists(match[0])
 			switch {
-			case isComputed && findsOwnFolder && !isHere: // as in "$(dirname "$0")/.."
+			case isComputed && findsOwnFolder && (!isHere || isThere): // as in "$(dirname "$0")/.."
 				add(path.Join(path.Dir(script.Name), name), m.reason())
-			case match[2] != "" && exists(match[0]) && (!isAmbiguous || !isHere), !isAmbiguous && !isHere && (isShell || isRepository && match[2] != ""):
+			case isThere && (!isAmbiguous || !isHere),
+				!isAmbiguous && !isHere && (isShell || isRepository && match[2] != ""),
+				!isAmbiguous && match[2] == "out": // The unit would not fail, but reach its own /out.
 				add(path.Join(j.Start, name), m.reason())
 			}
 		}
@@ -67,6 +70,7 @@ func parentsOfFile(script Script) (dirs []string) {
 	text := script.Text
 	for _, match := range assignedParent.FindAllStringSubmatch(text, -1) {
 		text = regexp.MustCompile(`\b`+match[1]+`\.parent`).ReplaceAllLiteralString(text, match[2]+".parent")
+		text = strings.ReplaceAll(text, "dirname("+match[1]+")", "dirname("+match[2]+")")
 	}
 	for _, match := range parentInCode.FindAllStringSubmatch(text, -1) {
 		index, _ := strconv.Atoi(match[1]) // Without one, it is 0.

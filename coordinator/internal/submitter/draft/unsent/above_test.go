@@ -9,7 +9,7 @@ import (
 
 func TestAbove(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"top", "study/data", "study/both", "study/sims/both", "study/sims/tools"} {
+	for _, name := range []string{"top", "study/data", "study/both", "study/sims/both", "study/sims/tools", "study/sims/out"} {
 		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -36,6 +36,11 @@ func TestAbove(t *testing.T) {
 		{"fit.py", "os.path.dirname(os.path.dirname(os.path.abspath(__file__))); Path(__file__).parent", ".."},
 		{"tools/fit.py", "Path(__file__).parents[1]", ""},
 		{"tools/fit.py", `os.path.join(here, "../both/a.csv")`, ""},
+		{"run.sh", `echo >"../out/$1"`, "../out/*"},
+		{"run.sh", `cat "$(dirname "$0")"/../both/*.txt`, "../both/*.txt"},
+		{"fit.py", "cwd = os.getcwd()\nopen('../new')", "../new"},
+		{"fit.py", "def main():\n    here = Path(__file__).parent  # sims\n    top = here.parent", ".."},
+		{"fit.py", "HERE = os.path.dirname(os.path.abspath(__file__)); ROOT = os.path.dirname(HERE)", ".."},
 		{"fit.R", `read.csv("..\\data\\a.csv")`, "../data/a.csv"},
 	} {
 		var got []string
