@@ -136,7 +136,8 @@ func TestQuestionsOfSubmitAndPython(t *testing.T) {
 	g.putAll("yaml", map[string]string{"job.yaml": "name: rate\ncommand: sh run.sh\nunits: 1\n", "run.sh": "cat r?te || echo default; date >out", "rate": "sent\n"})
 	g.putAll("python", map[string]string{"rate": "sent\n", "main.py": `import idlegrid, pathlib
 def read(n): return next((path.read_text() for path in pathlib.Path().glob("r?te")), "default")
-with idlegrid.Executor(accept_risks="missing:r?te") as grid: print(*grid.map(read, [1]))
+with idlegrid.Executor(accept_risks="missing:r?te") as grid: rates = list(grid.map(read, [1]))
+print(*rates)  # On a slow machine, a progress line is on the screen until here.
 `})
 	const submit = "gridctl submit job.yaml --wait --replace --collect . && cat rate-results/units/*/stdout"
 	script := "PYTHONPATH=" + pkg + " " + python + " main.py"
