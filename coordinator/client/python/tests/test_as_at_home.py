@@ -88,11 +88,12 @@ class Files(HomeTest):
 
         frames, pandas = importlib.import_module("dask.dataframe"), importlib.import_module("pandas")
         self.write("a.csv", "key\n1\n")
-        with self.executor() as grid:
+        outside = self.write("../elsewhere/a.csv", "key\n").resolve()
+        with self.executor(allow=outside.parent) as grid:
             self.assertEqual(frames.from_map(pandas.read_csv, [Path("a.csv")])["key"].sum().compute(scheduler=grid), 1)
             self.assertNotIn("warning", self.stderr.getvalue())
             with self.assertRaisesRegex(idlegrid.RiskError, r"dask.dataframe.from_map\(pd.read_csv, paths\)"):
-                dask.bag.read_text("a.csv").compute(scheduler=grid)
+                dask.bag.read_text(str(outside)).compute(scheduler=grid)
 
     def test_a_large_database_comes_with_its_log(self):
         database = self.enterContext(contextlib.closing(sqlite3.connect("a.db", isolation_level=None)))
