@@ -52,7 +52,8 @@ class FakeJob:
         work = Path(tempfile.mkdtemp(dir=self.folder.parent))
         for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
             shutil.copytree(self.folder / name, work / name)
-        command = [sys.executable, "-E", "-B", "-u", "-Xutf8", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
+        runner = self.keys["command"][1:self.keys["command"].index("${folder}")]  # Only a real sandbox can run calls in place.
+        command = [sys.executable, "-E", "-B", "-u", "-Xutf8", *runner, f"units/{self.units[number].name}"]
         env = {"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC", "OMP_NUM_THREADS": "1"}  # as on a PC
         if os.name == "nt":
             # This module is sent with some calls, where reading the variable by its name would cause a warning.
