@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/deliver"
@@ -53,6 +52,6 @@ func (o *Options) askToReplace(ctx context.Context, con *console.Console, clash 
 	if errors.Is(err, keyboard.ErrNoAnswer) {
 		return false, nil
 	}
-	o.hasAsked, o.Replace = true, slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
+	o.hasAsked, o.Replace = true, offer.IsYes(answer)
 	return o.Replace, err
 }
