@@ -54,7 +54,7 @@ func Above(j Job, isRepository bool) (found []Missing) {
 				add(path.Join(path.Dir(script.Name), name), m.reason())
 			case isThere && (!isAmbiguous || !isHere),
 				!isAmbiguous && !isHere && (isShell || isRepository && match[2] != ""),
-				!isAmbiguous && match[2] == "out": // The unit would not fail, but reach its own /out.
+				match[2] == "out" && (!isAmbiguous || findsOwnFolder && path.Dir(script.Name) == j.Start): // The unit would not fail, but reach its own /out.
 				add(path.Join(j.Start, name), m.reason())
 			}
 		}
