@@ -28,8 +28,8 @@ import (
 
 const brokenHost = "pc-broken"
 
-// TestDelaysInAnOffice runs the Python example on five agents: one is broken, one is ten times slower, and one is paused in the
-// middle of a unit and never resumed.
+// TestDelaysInAnOffice runs the Python example on five agents: one is broken, one is ten times slower, and one is stopped by its
+// owner in the middle of a unit and never resumed.
 func TestDelaysInAnOffice(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -37,7 +37,8 @@ func TestDelaysInAnOffice(t *testing.T) {
 	if _, err := directDelays(); err != nil { // It may take minutes, which must not count against the grid's time.
 		t.Fatalf("the direct run: %v", err)
 	}
-	g := newPageGrid(t)
+	g := emptyGrid(t, 2*patience) // Five installations at once take minutes on a busy machine.
+	g.openPage()
 	g.needSandbox()
 	for range 5 {
 		g.joinAgent(always, "--cores", "1", "--native", "--lease-period", "2s", "--lease-ttl", "30s")
@@ -73,8 +74,9 @@ func TestDelaysInAnOffice(t *testing.T) {
 		a.signalUnits(syscall.SIGCONT)
 	}
 	g.until("a unit is accepted", func() bool { return g.status("delays").Accepted > 0 })
-	paused.signalUnits(syscall.SIGCONT)
-	g.must("gridagent", "pause", "--state", paused.state)
+	// A pause would keep the lease for ten minutes, and on a busy machine the steward stops every copy because it is hindered too.
+	// TestFrozenUnitFinishesElsewhere covers a pause, with a copy that needs no core.
+	g.must("gridagent", "stop-jobs", "--state", paused.state)
 
 	g.must("gridctl", "results", "delays", "--wait", "--seal", "-d", "results")
 	if s := g.status("delays"); s.State != "sealed" || s.Failed != 0 {
