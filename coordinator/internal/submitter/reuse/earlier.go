@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -50,8 +51,26 @@ func digestOfNames(names []string) jobs.Digest {
 // those are deleted.
 func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	returned := r.Paths()
-	isKept := func(name string) bool { return !slices.Contains(returned, name) }
-	return len(j.unkeyed) > 0 && len(returned) == 0 || slices.ContainsFunc(j.unkeyed[unit], isKept)
+	for _, name := range j.unkeyed[unit] {
+		if !slices.Contains(returned, name) {
+			j.skipOnce.Do(func() {
+				j.notify(notice.Infof("the results of this run cannot be reused, because it did not write its earlier output %.200q again", name).
+					WithHint("delete the outputs that the job no longer writes; if it reads one of them, name that file as an input"))
+			})
+			return true
+		}
+	}
+	return len(j.unkeyed) > 0 && len(returned) == 0
+}
+
+// explainFailure tells the user if a unit's failure holds back the results of the others.
+func (j *Job) explainFailure(unit uint64) {
+	if own := j.unkeyed[unit]; len(own) > 0 {
+		j.failureOnce.Do(func() {
+			j.notify(notice.Infof("the results of this run cannot be reused unless a retry succeeds, because a failed unit has the earlier output %.200q",
+				slices.Min(own)))
+		})
+	}
 }
 
 // heldKey is where a result of a run with earlier outputs waits until all of those have been written again. One that is not may be a

@@ -36,15 +36,17 @@ type Job struct {
 	// Changes lists the files and settings that make units run again, compared with the job's last run. It may be empty.
 	Changes string
 
-	store      Store
-	distrusted pcSet
-	notify     func(notice.Notice)
-	reused     []jobs.Digest       // by unit, the digest of its saved outcome; zero if it runs
-	unkeyed    map[uint64][]string // see Project.UnkeyedOutputs
-	selected   time.Time
-	warnOnce   sync.Once
-	releaseMu  sync.Mutex
-	confirmed  int // how many of Missing no longer hold back results; see releaseHeld
+	store       Store
+	distrusted  pcSet
+	notify      func(notice.Notice)
+	reused      []jobs.Digest       // by unit, the digest of its saved outcome; zero if it runs
+	unkeyed     map[uint64][]string // see Project.UnkeyedOutputs
+	selected    time.Time
+	warnOnce    sync.Once
+	skipOnce    sync.Once
+	failureOnce sync.Once
+	releaseMu   sync.Mutex
+	confirmed   int // how many of Missing no longer hold back results; see releaseHeld
 }
 
 // Options control Store.Select.
@@ -204,6 +206,9 @@ func (j *Job) Subset(whole *upload.Build) (*upload.Build, error) {
 // Save keeps the result of a unit that ran, if it succeeded and skipped no work. A failure to save costs only a later rerun, so it is a warning.
 // resumedFrom lists the other PCs from whose checkpoints it resumed.
 func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
+	if r.Status == ledger.Failed {
+		j.explainFailure(n)
+	}
 	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() || j.mayHaveSkipped(n, r) {
 		return
 	}
