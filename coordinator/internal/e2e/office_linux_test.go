@@ -43,7 +43,7 @@ func TestDelaysInAnOffice(t *testing.T) {
 	for range 5 {
 		g.joinAgent(always, "--cores", "1", "--native", "--lease-period", "2s", "--lease-ttl", "30s")
 	}
-	broken, slow, paused, healthy := g.agents[0], g.agents[1], g.agents[2], g.agents[3:]
+	broken, slow, stopped, healthy := g.agents[0], g.agents[1], g.agents[2], g.agents[3:]
 	damageLibrary := broken.isolateMathLibrary()
 	for _, a := range g.agents {
 		a.start()
@@ -61,14 +61,14 @@ func TestDelaysInAnOffice(t *testing.T) {
 
 	// The job is short, so the first agent to finish its installation could run all of it. Stopping the units until every agent
 	// has played its part makes the test independent of that race.
-	g.until("the broken agent is excluded, the slow one has a lease, and a unit is ready to be paused", func() bool {
+	g.until("the broken agent is excluded, the slow one has a lease, and a unit is ready to be stopped", func() bool {
 		if len(broken.units()) > 0 { // Any earlier, the installation would fail instead of the units.
 			damageLibrary()
 		}
 		for _, a := range healthy {
 			a.signalUnits(syscall.SIGSTOP)
 		}
-		return paused.signalUnits(syscall.SIGSTOP) > 0 && g.excludesAndLeases(id, broken, slow)
+		return stopped.signalUnits(syscall.SIGSTOP) > 0 && g.excludesAndLeases(id, broken, slow)
 	})
 	for _, a := range healthy {
 		a.signalUnits(syscall.SIGCONT)
@@ -76,7 +76,7 @@ func TestDelaysInAnOffice(t *testing.T) {
 	g.until("a unit is accepted", func() bool { return g.status("delays").Accepted > 0 })
 	// A pause would keep the lease for ten minutes, and on a busy machine the steward stops every copy because it is hindered too.
 	// TestFrozenUnitFinishesElsewhere covers a pause, with a copy that needs no core.
-	g.must("gridagent", "stop-jobs", "--state", paused.state)
+	g.must("gridagent", "stop-jobs", "--state", stopped.state)
 
 	g.must("gridctl", "results", "delays", "--wait", "--seal", "-d", "results")
 	if s := g.status("delays"); s.State != "sealed" || s.Failed != 0 {
