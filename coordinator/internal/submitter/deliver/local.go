@@ -167,6 +167,9 @@ func (l *Local) run(ctx context.Context, todo []uint64, sink collect.Sink, rows 
 		}
 		if rows.Set(row); l.Selection != nil {
 			l.Selection.Save(n, r)
+			if r.Failure.Failed() {
+				l.Selection.ExplainFailure(n)
+			}
 		}
 		done.Add(1)
 		progress()

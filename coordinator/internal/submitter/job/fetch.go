@@ -170,6 +170,9 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		if u.Status != ledger.Open {
 			*row = row.WithFailure(u.Failure)
 		}
+		if u.Status == ledger.Failed && f.job.reuse != nil {
+			f.job.reuse.ExplainFailure(row.Unit)
+		}
 		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
 	case !u.From.Pack.IsZero():
 		row.Status, row.Reason = ledger.Open, "not fetched"

@@ -54,7 +54,7 @@ func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	for _, name := range j.unkeyed[unit] {
 		if !slices.Contains(returned, name) {
 			j.skipOnce.Do(func() {
-				j.notify(notice.Infof("the results of this run cannot be reused, because it did not write its earlier output %.200q again", name).
+				j.notify(notice.Infof("this run's new results cannot be reused, because it did not return all of its earlier outputs, such as %.200q", name).
 					WithHint("delete the outputs that the job no longer writes; if it reads one of them, name that file as an input"))
 			})
 			return true
@@ -63,12 +63,11 @@ func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	return len(j.unkeyed) > 0 && len(returned) == 0
 }
 
-// explainFailure tells the user if a unit's failure holds back the results of the others.
-func (j *Job) explainFailure(unit uint64) {
-	if own := j.unkeyed[unit]; len(own) > 0 {
+// ExplainFailure tells the user if a unit that has failed permanently holds back the results of the others.
+func (j *Job) ExplainFailure(unit uint64) {
+	if own := j.unkeyed[unit]; len(own) > 0 && len(j.Missing) > 1 {
 		j.failureOnce.Do(func() {
-			j.notify(notice.Infof("the results of this run cannot be reused unless a retry succeeds, because a failed unit has the earlier output %.200q",
-				slices.Min(own)))
+			j.notify(notice.Infof("this run's new results are held back from reuse, because a failed unit has the earlier output %.200q", slices.Min(own)))
 		})
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 )
 
 func TestResultsWaitUntilEarlierOutputsAreWrittenAgain(t *testing.T) {
@@ -21,7 +19,7 @@ func TestResultsWaitUntilEarlierOutputsAreWrittenAgain(t *testing.T) {
 		{"written first", "out/a.txt", []uint64{1, 0}, []uint64{1, 2}, ""},
 		{"written last", "out/a.txt", []uint64{2, 0, 1}, []uint64{1}, ""},
 		{"interrupted", "out/a.txt", []uint64{0, 2}, []uint64{0, 1, 2}, ""},
-		{"kept as a cache", "cached", []uint64{0, 1, 2}, []uint64{0, 1, 2}, `did not write its earlier output "cached" again`},
+		{"kept as a cache", "cached", []uint64{0, 1, 2}, []uint64{0, 1, 2}, `did not return all of its earlier outputs, such as "cached"`},
 	} {
 		for _, isOneProcess := range []bool{true, false} {
 			p := newProject(t, 3)
@@ -46,22 +44,23 @@ func TestResultsWaitUntilEarlierOutputsAreWrittenAgain(t *testing.T) {
 }
 
 func TestFailureThatHoldsBackResultsIsExplainedOnce(t *testing.T) {
-	p := newProject(t, 3)
-	j := p.selectUnits(perFile)
-	j.unkeyed = map[uint64][]string{1: {"out/a.txt"}, 2: {"out/a.txt"}}
-	for _, step := range []struct {
-		unit     uint64
-		status   ledger.Status
-		messages int // in all
+	for _, c := range []struct {
+		name            string
+		missing, failed []uint64
+		messages        int
 	}{
-		{0, ledger.Failed, 0}, // It has no earlier outputs.
-		{1, ledger.Open, 0},   // It will run again.
-		{1, ledger.Failed, 1},
-		{2, ledger.Failed, 1},
+		{"without earlier outputs", []uint64{0, 1, 2}, []uint64{0}, 0},
+		{"the only unit that runs", []uint64{1}, []uint64{1}, 0},
+		{"beside other units", []uint64{0, 1, 2}, []uint64{1, 2}, 1},
 	} {
-		j.Save(step.unit, &results.Result{Status: step.status, Failure: jobs.Failure{Kind: jobs.FailureExit}})
-		if len(p.warnings) != step.messages {
-			t.Errorf("after %+v, the messages are %q", step, p.warnings)
+		p := newProject(t, 3)
+		j := p.selectUnits(perFile)
+		j.Missing, j.unkeyed = c.missing, map[uint64][]string{1: {"a.txt"}, 2: {"b.txt"}}
+		for _, n := range c.failed {
+			j.ExplainFailure(n)
+		}
+		if len(p.warnings) != c.messages {
+			t.Errorf("%s: the messages are %q", c.name, p.warnings)
 		}
 	}
 }

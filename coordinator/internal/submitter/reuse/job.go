@@ -206,9 +206,6 @@ func (j *Job) Subset(whole *upload.Build) (*upload.Build, error) {
 // Save keeps the result of a unit that ran, if it succeeded and skipped no work. A failure to save costs only a later rerun, so it is a warning.
 // resumedFrom lists the other PCs from whose checkpoints it resumed.
 func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
-	if r.Status == ledger.Failed {
-		j.explainFailure(n)
-	}
 	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() || j.mayHaveSkipped(n, r) {
 		return
 	}
