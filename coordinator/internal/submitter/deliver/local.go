@@ -168,7 +168,7 @@ func (l *Local) run(ctx context.Context, todo []uint64, sink collect.Sink, rows 
 		if rows.Set(row); l.Selection != nil {
 			l.Selection.Save(n, r)
 			if r.Failure.Failed() {
-				l.Selection.ExplainFailure(n)
+				l.Selection.RecordFailure(n)
 			}
 		}
 		done.Add(1)

@@ -171,7 +171,7 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 			*row = row.WithFailure(u.Failure)
 		}
 		if u.Status == ledger.Failed && f.job.reuse != nil {
-			f.job.reuse.ExplainFailure(row.Unit)
+			f.job.reuse.RecordFailure(row.Unit)
 		}
 		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
 	case !u.From.Pack.IsZero():

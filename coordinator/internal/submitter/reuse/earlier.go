@@ -63,11 +63,19 @@ func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 	return len(j.unkeyed) > 0 && len(returned) == 0
 }
 
-// ExplainFailure tells the user if a unit that has failed permanently holds back the results of the others.
-func (j *Job) ExplainFailure(unit uint64) {
-	if own := j.unkeyed[unit]; len(own) > 0 && len(j.Missing) > 1 {
+// RecordFailure records that a unit has failed permanently. If it has earlier outputs, it holds back the results of the others.
+func (j *Job) RecordFailure(unit uint64) {
+	if own := j.unkeyed[unit]; len(own) > 0 {
+		j.failedOutput.Store(new(slices.Min(own)))
+		j.explainFailure()
+	}
+}
+
+// explainFailure tells the user once that a failed unit holds back results, as soon as both exist.
+func (j *Job) explainFailure() {
+	if name := j.failedOutput.Load(); name != nil && j.hasHeld.Load() {
 		j.failureOnce.Do(func() {
-			j.notify(notice.Infof("this run's new results are held back from reuse, because a failed unit has the earlier output %.200q", slices.Min(own)))
+			j.notify(notice.Infof("this run's new results are held back from reuse, because a failed unit has the earlier output %.200q", *name))
 		})
 	}
 }

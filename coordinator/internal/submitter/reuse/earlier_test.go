@@ -45,19 +45,24 @@ func TestResultsWaitUntilEarlierOutputsAreWrittenAgain(t *testing.T) {
 
 func TestFailureThatHoldsBackResultsIsExplainedOnce(t *testing.T) {
 	for _, c := range []struct {
-		name            string
-		missing, failed []uint64
-		messages        int
+		name          string
+		ended, failed []uint64 // ended is in order
+		messages      int
 	}{
 		{"without earlier outputs", []uint64{0, 1, 2}, []uint64{0}, 0},
-		{"the only unit that runs", []uint64{1}, []uint64{1}, 0},
-		{"beside other units", []uint64{0, 1, 2}, []uint64{1, 2}, 1},
+		{"no success", []uint64{0, 1, 2}, []uint64{0, 1, 2}, 0},
+		{"after a success", []uint64{0, 1, 2}, []uint64{1, 2}, 1},
+		{"before a success", []uint64{1, 0, 2}, []uint64{1}, 1},
 	} {
 		p := newProject(t, 3)
 		j := p.selectUnits(perFile)
-		j.Missing, j.unkeyed = c.missing, map[uint64][]string{1: {"a.txt"}, 2: {"b.txt"}}
-		for _, n := range c.failed {
-			j.ExplainFailure(n)
+		j.unkeyed = map[uint64][]string{1: {"out/a.txt"}, 2: {"out/a.txt"}}
+		for _, n := range c.ended {
+			if slices.Contains(c.failed, n) {
+				j.RecordFailure(n)
+			} else {
+				j.Save(n, resultOf(n))
+			}
 		}
 		if len(p.warnings) != c.messages {
 			t.Errorf("%s: the messages are %q", c.name, p.warnings)

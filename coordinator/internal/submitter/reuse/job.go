@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/results"
@@ -36,17 +37,20 @@ type Job struct {
 	// Changes lists the files and settings that make units run again, compared with the job's last run. It may be empty.
 	Changes string
 
-	store       Store
-	distrusted  pcSet
-	notify      func(notice.Notice)
-	reused      []jobs.Digest       // by unit, the digest of its saved outcome; zero if it runs
-	unkeyed     map[uint64][]string // see Project.UnkeyedOutputs
-	selected    time.Time
-	warnOnce    sync.Once
-	skipOnce    sync.Once
-	failureOnce sync.Once
-	releaseMu   sync.Mutex
-	confirmed   int // how many of Missing no longer hold back results; see releaseHeld
+	store      Store
+	distrusted pcSet
+	notify     func(notice.Notice)
+	reused     []jobs.Digest       // by unit, the digest of its saved outcome; zero if it runs
+	unkeyed    map[uint64][]string // see Project.UnkeyedOutputs
+	selected   time.Time
+	warnOnce   sync.Once
+	releaseMu  sync.Mutex
+	confirmed  int // how many of Missing no longer hold back results; see releaseHeld
+
+	// These fields serve the messages about held results.
+	skipOnce, failureOnce sync.Once
+	failedOutput          atomic.Pointer[string] // an earlier output of a failed unit
+	hasHeld               atomic.Bool
 }
 
 // Options control Store.Select.
@@ -215,6 +219,8 @@ func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
 		err = j.store.save(unit.Key, r, t)
 	} else if err == nil {
 		err = cmp.Or(j.store.save(j.heldKey(unit.Key), r, t), j.releaseHeld(n))
+		j.hasHeld.Store(true)
+		j.explainFailure()
 	}
 	if err != nil {
 		j.warnOnce.Do(func() { j.notify(notice.Warningf("cannot save results for reuse: %v", err)) })
