@@ -57,4 +57,4 @@ class LazyImports(GridTest):
 
     def test_the_packages_of_a_script_are_found(self) -> None:
         self.write("fit.py", "lazy import numpy\nlazy from joblib import Parallel")
-        self.assertEqual(find_dependencies(_imported_modules({"scripts": ["fit.py"]})).distributions, {"numpy", "joblib"})
+        self.assertEqual(find_dependencies(_imported_modules({"scripts": ["fit.py"], "start": ""})).distributions, {"numpy", "joblib"})
