@@ -1,6 +1,7 @@
 package reuse
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -47,9 +48,9 @@ func digestOfNames(names []string) jobs.Digest {
 	return jobs.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(names))))
 }
 
-// mayHaveSkipped reports whether a unit may have left out work because it found earlier outputs. Its result would then be wrong once
-// those are deleted.
-func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
+// hold saves the result of a run with earlier outputs under its heldKey. It saves nothing if the unit may have skipped work because it
+// found those files, since its result would be wrong once they are deleted.
+func (j *Job) hold(unit uint64, key jobs.Digest, r *results.Result, t trailer) error {
 	returned := r.Paths()
 	for _, name := range j.unkeyed[unit] {
 		if !slices.Contains(returned, name) {
@@ -57,10 +58,15 @@ func (j *Job) mayHaveSkipped(unit uint64, r *results.Result) bool {
 				j.notify(notice.Infof("this run's new results cannot be reused, because it did not return all of its earlier outputs, such as %.200q", name).
 					WithHint("delete the outputs that the job no longer writes; if it reads one of them, name that file as an input"))
 			})
-			return true
+			return nil
 		}
 	}
-	return len(j.unkeyed) > 0 && len(returned) == 0
+	if len(returned) == 0 {
+		return nil
+	}
+	j.hasHeld.Store(true)
+	j.explainFailure()
+	return cmp.Or(j.store.save(j.heldKey(key), r, t), j.releaseHeld(unit))
 }
 
 // RecordFailure records that a unit has failed permanently. If it has earlier outputs, it holds back the results of the others.
@@ -71,7 +77,7 @@ func (j *Job) RecordFailure(unit uint64) {
 	}
 }
 
-// explainFailure tells the user once that a failed unit holds back results, as soon as both exist.
+// explainFailure reports once that a failed unit holds back results, as soon as both exist.
 func (j *Job) explainFailure() {
 	if name := j.failedOutput.Load(); name != nil && j.hasHeld.Load() {
 		j.failureOnce.Do(func() {

@@ -47,7 +47,7 @@ type Job struct {
 	releaseMu  sync.Mutex
 	confirmed  int // how many of Missing no longer hold back results; see releaseHeld
 
-	// These fields serve the messages about held results.
+	// These fields decide when to explain why results are not reusable.
 	skipOnce, failureOnce sync.Once
 	failedOutput          atomic.Pointer[string] // an earlier output of a failed unit
 	hasHeld               atomic.Bool
@@ -210,7 +210,7 @@ func (j *Job) Subset(whole *upload.Build) (*upload.Build, error) {
 // Save keeps the result of a unit that ran, if it succeeded and skipped no work. A failure to save costs only a later rerun, so it is a warning.
 // resumedFrom lists the other PCs from whose checkpoints it resumed.
 func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
-	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() || j.mayHaveSkipped(n, r) {
+	if r.Status != ledger.Accepted && r.Status != ledger.Sealed || r.Failure.Failed() {
 		return
 	}
 	t := trailer{Selected: j.selected, Group: j.Plan.Manifest.Group.NameOrEmpty(), ResumedFrom: resumedFrom, OwnOutputs: digestOfNames(j.unkeyed[n])}
@@ -218,9 +218,7 @@ func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
 	if err == nil && len(j.unkeyed) == 0 {
 		err = j.store.save(unit.Key, r, t)
 	} else if err == nil {
-		err = cmp.Or(j.store.save(j.heldKey(unit.Key), r, t), j.releaseHeld(n))
-		j.hasHeld.Store(true)
-		j.explainFailure()
+		err = j.hold(n, unit.Key, r, t)
 	}
 	if err != nil {
 		j.warnOnce.Do(func() { j.notify(notice.Warningf("cannot save results for reuse: %v", err)) })
