@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"strings"
 	"time"
 
 	"golang.org/x/term"
@@ -24,6 +25,12 @@ const (
 
 // ErrNoAnswer means that the user has not completed a line in time.
 var ErrNoAnswer = errors.New("no answer")
+
+// IsYes reports whether an answer agrees to a question whose default is no.
+func IsYes(answer string) bool {
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return answer == "y" || answer == "yes"
+}
 
 // Keyboard is the input of a terminal.
 type Keyboard struct {

@@ -61,8 +61,7 @@ func (con *Console) askOn(ctx context.Context, keys io.Reader, question string) 
 		fmt.Fprintln(con.Stderr) // Ends the line of the question.
 		return false, err
 	}
-	answer := strings.ToLower(strings.TrimSpace(line))
-	return answer == "y" || answer == "yes", nil
+	return keyboard.IsYes(line), nil
 }
 
 // AskNewPassphrase reads a passphrase, twice if a user types it.

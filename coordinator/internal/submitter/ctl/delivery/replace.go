@@ -52,6 +52,6 @@ func (o *Options) askToReplace(ctx context.Context, con *console.Console, clash 
 	if errors.Is(err, keyboard.ErrNoAnswer) {
 		return false, nil
 	}
-	o.hasAsked, o.Replace = true, offer.IsYes(answer)
+	o.hasAsked, o.Replace = true, keyboard.IsYes(answer)
 	return o.Replace, err
 }

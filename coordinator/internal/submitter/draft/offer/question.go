@@ -28,12 +28,6 @@ type Terminal interface {
 // NewTerminal returns the Terminal of a real user.
 func NewTerminal(k *keyboard.Keyboard, screen io.Writer) Terminal { return terminal{k, screen} }
 
-// IsYes reports whether an answer agrees to a question whose default is no.
-func IsYes(answer string) bool {
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return answer == "y" || answer == "yes"
-}
-
 type terminal struct {
 	*keyboard.Keyboard
 	screen io.Writer

@@ -75,7 +75,7 @@ func AgreesToRoot(ctx context.Context, j Job, root, reason string, o Options) (b
 		}
 		reply, err := c.Terminal.Ask(ctx, fmt.Sprintf("%s\nMake %s the job's folder? The job can then send files from all of that folder, "+
 			"and write results there. [y/N] ", reason, printable(root)))
-		if errors.Is(err, keyboard.ErrNoAnswer) || err == nil && !IsYes(reply) {
+		if errors.Is(err, keyboard.ErrNoAnswer) || err == nil && !keyboard.IsYes(reply) {
 			return false, nil
 		} else if err != nil {
 			return false, err
