@@ -69,3 +69,27 @@ func TestFailureThatHoldsBackResultsIsExplainedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestUnitThatReturnsNoFileIsNotSavedBesideEarlierOutputs(t *testing.T) {
+	p := newProject(t, 3)
+	j := p.selectUnits(perFile)
+	j.unkeyed = map[uint64][]string{1: {"out/a.txt"}}
+	withoutFiles := resultOf(0)
+	withoutFiles.Outcome.Files = nil
+	j.Save(0, withoutFiles)
+	j.Save(1, resultOf(1))
+	j.Save(2, resultOf(2))
+	// The next run has no earlier outputs, so unit 1 runs too.
+	if got := p.selectUnits(perFile).Missing; !slices.Equal(got, []uint64{0, 1}) {
+		t.Errorf("units %d run", got)
+	}
+}
+
+func TestUnreturnedOutputsAreExplainedOnce(t *testing.T) {
+	p := newProject(t, 2)
+	j := p.selectUnits(perFile)
+	j.unkeyed = map[uint64][]string{0: {"0.aux"}, 1: {"1.aux"}}
+	if runMissing(j); len(p.warnings) != 1 {
+		t.Errorf("the messages are %q", p.warnings)
+	}
+}
