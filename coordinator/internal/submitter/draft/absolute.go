@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
+	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/jobdir"
@@ -22,9 +24,11 @@ const (
 	maxSearchedText = 1 << 20
 	// parallelSearches hides the delay of opening many small files.
 	parallelSearches = 4
-	// nestedWorkDir is a working directory without neighbours. Windows PCs ignore it.
-	nestedWorkDir = "/job/work"
+	// nestedWorkDir is a working directory from which a few ../ lead only to empty, read-only folders. Windows PCs ignore it.
+	nestedWorkDir = "/job/1/2/3/work"
 )
+
+var parentsOut = regexp.MustCompile(`\.\./out($|[^\w.-])`)
 
 // provideOwnPath lets the units use the absolute path of the job's folder, if their command or files have it.
 func (d *Draft) provideOwnPath(o *Options) error {
@@ -50,11 +54,21 @@ func (d *Draft) provideOwnPath(o *Options) error {
 	for _, n := range JudgeOwnPath(s.OwnPath, dir, "the command", texts, files, s.MountAt) {
 		o.Notify(n)
 	}
-	// From /work, a computed ../out would be the sandbox's /out, and its files would return into the job's folder.
-	if _, err := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out")); err == nil && s.Job.AbsolutePath == "" {
+	if s.Job.AbsolutePath != "" {
+		return nil
+	}
+	return nestIfOutIsUsed(s)
+}
+
+// nestIfOutIsUsed gives a job the nestedWorkDir if ../out exists or a script mentions it. From /work, that path would be the sandbox's
+// /out, and its files would return into the job's folder.
+func nestIfOutIsUsed(s *jobfile.Spec) error {
+	j, err := unsentJobOf(s)
+	_, statErr := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out"))
+	if statErr == nil || slices.ContainsFunc(j.Scripts, func(script unsent.Script) bool { return parentsOut.MatchString(script.Text) }) {
 		s.Job.AbsolutePath = nestedWorkDir
 	}
-	return nil
+	return err
 }
 
 // JudgeOwnPath searches some texts and files for the absolute path of a job's folder, and returns the notices about it. subject describes

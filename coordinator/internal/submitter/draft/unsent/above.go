@@ -54,7 +54,7 @@ func Above(j Job, isRepository bool) (found []Missing) {
 				add(path.Join(path.Dir(script.Name), name), m.reason())
 			case isThere && (!isAmbiguous || !isHere),
 				!isAmbiguous && !isHere && (isShell || isRepository && match[2] != ""),
-				match[2] == "out" && (!isAmbiguous || findsOwnFolder && path.Dir(script.Name) == j.Start): // The unit would not fail, but reach its own /out.
+				!isAmbiguous && match[2] == "out": // Many start folders have their own out, so isHere is no evidence.
 				add(path.Join(j.Start, name), m.reason())
 			}
 		}

@@ -41,8 +41,7 @@ func TestAbove(t *testing.T) {
 		{"fit.py", "cwd = os.getcwd()\nopen('../new')", "../new"},
 		{"fit.py", "def main():\n    here = Path(__file__).parent  # sims\n    top = here.parent", ".."},
 		{"fit.py", "HERE = os.path.dirname(os.path.abspath(__file__)); ROOT = os.path.dirname(HERE)", ".."},
-		{"run.sh", `cd "$(dirname "$0")"; echo >../out/a.txt`, "../out/a.txt"},
-		{"run.sh", "cd tools; echo >../out/a.txt", ""},
+		{"run.sh", `cd tools; awk '{print $0}' t >../out/a.txt`, ""},
 		{"fit.R", `read.csv("..\\data\\a.csv")`, "../data/a.csv"},
 	} {
 		var got []string
