@@ -12,7 +12,6 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/draft/calls"
 	"idlegrid/coordinator/internal/submitter/draft/jobfile"
-	"idlegrid/coordinator/internal/submitter/draft/unsent"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/jobs"
 	"idlegrid/jobs/jobdir"
@@ -28,7 +27,8 @@ const (
 	nestedWorkDir = "/job/1/2/3/work"
 )
 
-var parentsOut = regexp.MustCompile(`\.\./out($|[^\w.-])`)
+// sandboxNeighbour matches a path that would lead from /work to a writable folder of the sandbox, also as in join("..", "out").
+var sandboxNeighbour = regexp.MustCompile(`\.\.(/|["'], *)["']?(out|checkpoint)($|[^\w.-])`)
 
 // provideOwnPath lets the units use the absolute path of the job's folder, if their command or files have it.
 func (d *Draft) provideOwnPath(o *Options) error {
@@ -57,18 +57,23 @@ func (d *Draft) provideOwnPath(o *Options) error {
 	if s.Job.AbsolutePath != "" {
 		return nil
 	}
-	return nestIfOutIsUsed(s)
+	return nestIfNeeded(s, texts)
 }
 
-// nestIfOutIsUsed gives a job the nestedWorkDir if ../out exists or a script mentions it. From /work, that path would be the sandbox's
-// /out, and its files would return into the job's folder.
-func nestIfOutIsUsed(s *jobfile.Spec) error {
+// nestIfNeeded gives a job the nestedWorkDir if ../out exists, or if the texts or its scripts mention a sandboxNeighbour. From /work, the
+// files that a unit writes there would return into the job's folder, or be lost.
+func nestIfNeeded(s *jobfile.Spec, texts []string) error {
 	j, err := unsentJobOf(s)
-	_, statErr := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out"))
-	if statErr == nil || slices.ContainsFunc(j.Scripts, func(script unsent.Script) bool { return parentsOut.MatchString(script.Text) }) {
+	if err != nil {
+		return err
+	}
+	for _, script := range j.Scripts {
+		texts = append(texts, script.Text)
+	}
+	if _, err := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out")); err == nil || slices.ContainsFunc(texts, sandboxNeighbour.MatchString) {
 		s.Job.AbsolutePath = nestedWorkDir
 	}
-	return err
+	return nil
 }
 
 // JudgeOwnPath searches some texts and files for the absolute path of a job's folder, and returns the notices about it. subject describes
