@@ -60,7 +60,7 @@ func (d *Draft) provideOwnPath(o *Options) error {
 	return nestIfNeeded(s, texts)
 }
 
-// nestIfNeeded gives a job the nestedWorkDir if ../out exists, or if the texts or its scripts mention a sandboxNeighbour. From /work, the
+// nestIfNeeded gives a job the nestedWorkDir if a sandboxNeighbour exists here, or the texts or its scripts mention one. From /work, the
 // files that a unit writes there would return into the job's folder, or be lost.
 func nestIfNeeded(s *jobfile.Spec, texts []string) error {
 	j, err := unsentJobOf(s)
@@ -70,7 +70,11 @@ func nestIfNeeded(s *jobfile.Spec, texts []string) error {
 	for _, script := range j.Scripts {
 		texts = append(texts, script.Text)
 	}
-	if _, err := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", "out")); err == nil || slices.ContainsFunc(texts, sandboxNeighbour.MatchString) {
+	exists := func(name string) bool {
+		_, err := os.Stat(filepath.Join(provenance.Resolved(s.Dir), "..", name))
+		return err == nil
+	}
+	if exists("out") || exists("checkpoint") || slices.ContainsFunc(texts, sandboxNeighbour.MatchString) {
 		s.Job.AbsolutePath = nestedWorkDir
 	}
 	return nil

@@ -15,10 +15,12 @@ const maxReportedLines, maxReportedLine = 200, 1000
 
 var (
 	// missingFileError matches the words in which common languages and tools report a missing file, folder or module.
-	missingFileError = regexp.MustCompile(`no such file|not found|not ?exist|non-?existent|no module named|read-only file|` +
+	missingFileError = regexp.MustCompile(`no such file|not found|not ?exist|non-?existent|no module named|\.\./.*read-only file system|read-only file system.*\.\./|` +
 		`(cannot|can't|could not|couldn't|unable to|failed to) (open|find|access|stat|create|read|cd)`)
 	// Each match has one of errorWords. They are much faster to find, and a unit may have a megabyte of standard error.
 	errorWords = []string{"such file", "found", "exist", "module named", "only file", "cannot", "could not", "'t ", "unable to", "failed to"}
+	// systemError matches the system's own words for a failed write above the job's folder.
+	systemError = regexp.MustCompile(`(?i)no such file|read-only file system`)
 	// pathInMessage matches a quoted text or a word.
 	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
 	// failedDeletion matches the messages of a script that cleans up before it starts.
@@ -28,13 +30,13 @@ var (
 // ReportedMissing returns the files and folders that a unit's standard error reports as missing, and that exist on this machine. Their
 // paths are relative to Dir. Each reason is the unit's message, which is untrusted. The latest message comes first.
 //
-// A path that does not exist here gives its folder, with the kind Folder. A refused write above Dir counts even if its path does not exist
-// here. The caller must remove whatever the unit had.
+// A path that does not exist here gives its folder, with the kind Folder. A systemError about a path above Dir counts even if that does not exist
+// here, because a direct run may create it. The caller must remove whatever the unit had.
 func (r *Review) ReportedMissing(stderr []byte) (found []Missing) {
 	for _, line := range slices.Backward(missingFileErrors(stderr)) {
 		for _, name := range r.pathsIn(line) {
 			m := locateReported(r.Dir, name)
-			if strings.HasPrefix(name, "../") && strings.Contains(line, "Read-only file") {
+			if strings.HasPrefix(name, "../") && systemError.MatchString(line) {
 				m = Missing{Kind: Outside, Name: name}
 			}
 			if m.Name != "" && !slices.ContainsFunc(found, func(other Missing) bool { return other.Name == m.Name }) {
