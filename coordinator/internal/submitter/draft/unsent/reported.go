@@ -20,7 +20,7 @@ var (
 	// Each match has one of errorWords. They are much faster to find, and a unit may have a megabyte of standard error.
 	errorWords = []string{"such file", "found", "exist", "module named", "only file", "cannot", "could not", "'t ", "unable to", "failed to"}
 	// systemError matches the system's own words for a failed write above the job's folder.
-	systemError = regexp.MustCompile(`(?i)no such file|read-only file system`)
+	systemError = regexp.MustCompile(`(?i)no such file|directory nonexistent|read-only file system`)
 	// pathInMessage matches a quoted text or a word.
 	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
 	// failedDeletion matches the messages of a script that cleans up before it starts.

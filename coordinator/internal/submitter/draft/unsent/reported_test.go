@@ -24,6 +24,7 @@ func TestReportedMissing(t *testing.T) {
 		"mkdir: cannot create directory ‘../new’: Read-only file system":       "outside ../new",
 		"EROFS: read-only file system, mkdir '../new'":                         "outside ../new",
 		"cannot open file '../new/a': No such file or directory":               "outside ../new/a",
+		"sh: 1: cannot create ../new/a: Directory nonexistent":                 "outside ../new/a",
 		"settings not found in ../new":                                         "",
 		"no cache: Read-only file system: 'data'":                              "",
 		"reopening ref.csv as a read-only file":                                "",
