@@ -151,7 +151,7 @@ renderer-test: ## check the types, licences and tests of the dashboards' rendere
 	deploy/grafana/render/render.sh --check
 
 page-test: ## test the web UI and the owner's panel in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
-	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e
+	PAGE_TEST=1 $(GO) test -count 1 -timeout 20m -v -run '^TestBrowser' ./coordinator/internal/e2e
 
 .PHONY: windows-test
 windows-test: ## run the Windows programs under wine (needs wine, wine64-preloader, xvfb, xdotool, binutils); SHORT=1 for the form in CI

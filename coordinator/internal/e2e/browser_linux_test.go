@@ -2,153 +2,36 @@ package e2e_test
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
-	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/accounts"
-	"idlegrid/coordinator/internal/admission"
-	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
 )
 
-// browserPackages are what the test in a browser needs from npm.
+// browserPackages are what the tests in a browser need from npm.
 var browserPackages = []string{"playwright-core@1.66.1", "axe-core@4.14.2"}
 
-// TestBrowser looks at the pages of a real grid in Chromium; testdata/browser.mjs of package web says what for. It needs
-// node, npm with a registry, and Chromium, and is for `make page-test`: without PAGE_TEST=1 it is skipped. PAGE_PICTURES
-// names a folder for pictures of all pages.
-func TestBrowser(t *testing.T) {
+// browser runs the scripts of testdata/browser in Chromium.
+type browser struct {
+	t        *testing.T
+	dir      string // has the scripts and their packages
+	chromium string
+}
+
+// browserActions are what a script may ask its test to do, by name. The script waits for the result.
+type browserActions map[string]func() string
+
+// newBrowser installs what the scripts need. It skips the test unless `make page-test` runs it, which sets PAGE_TEST=1.
+// Without node, npm or Chromium the test is skipped too, or fails in CI.
+func newBrowser(t *testing.T) *browser {
+	t.Helper()
 	if os.Getenv("PAGE_TEST") == "" {
 		t.Skip("PAGE TEST SKIPPED: it downloads what it needs; make page-test")
 	}
-	dir := t.TempDir()
-	chromium := browserTools(t, dir)
-	g := emptyGrid(t, patience)
-	plantHarvest(t, filepath.Join(g.coordinator.state, accounts.File))
-	g.put(filepath.Join(g.coordinator.state, admission.ConfigFile), "organisation: Müller & Co\n")
-	g.openPage(always, always)
-	id := g.submit(g.job("failing", 40, 1e6, "args: [\"${unit}\", \"4\"]\nretries: 0"))
-	g.exits(3, "gridctl", "wait", id.String())
-	get := g.browse(alice)
-	g.until("the page knows that the job has ended", func() bool {
-		_, text := get("/jobs/" + id.String())
-		return strings.Contains(text, "incomplete") && strings.Contains(text, "<pre")
-	})
-	g.put(g.path("plots", "job.yaml"), "name: plots\nprogram: plot.wasm\nargs: [\"${size}\"]\nunits: {parameters: {size: [small, large]}}\n")
-	if err := goBuild([]string{"GOOS=wasip1", "GOARCH=wasm"}, "-o", g.path("plots", "plot.wasm"), "./coordinator/internal/web/testdata/plot"); err != nil {
-		t.Fatal(err)
-	}
-	plots := g.submit(g.path("plots", "job.yaml"))
-	g.must("gridctl", "wait", plots.String())
-	g.put(g.path("native", "job.yaml"), "name: needs-native\ncommand: echo ${unit}\nunits: 4\n")
-	waiting := g.submit(g.path("native", "job.yaml"))
-	link := func(who string, job ...string) (link string) {
-		g.as(who, func() {
-			link = strings.TrimSpace(g.must("gridctl", append([]string{"open", "--print"}, job...)...).stdout)
-		})
-		return link
-	}
-	settings, err := json.Marshal(map[string]string{
-		"chromium": chromium, "pictures": os.Getenv("PAGE_PICTURES"), "job": id.String(), "later": "spoken-of-later", "plots": plots.String(),
-		"submitter": link(alice, id.String()), "operator": link(operator), "plain": link(alice), "waiting": waiting.String(),
-		"panel": strings.TrimSpace(g.must("gridagent", "panel", "--print", "--state", g.agents[0].state).stdout),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "settings.json")
-	if err := os.WriteFile(file, settings, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(g.ctx, "node", "browser.mjs", file)
-	cmd.Dir = dir
-	var said strings.Builder
-	cmd.Stderr = &said
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		switch lines.Text() {
-		case "READY":
-			g.submit(g.job("spoken-of-later", 2, 1e6, ""))
-		case "PAUSE":
-			g.must("gridagent", "pause", "--state", g.agents[0].state)
-		default:
-			t.Error(lines.Text())
-		}
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, said.String())
-	}
-}
-
-// plantHarvest writes five weeks of an office into the accounts of a coordinator that has not run yet: PCs that are offered
-// by night and at weekends, and jobs of 25 people that have expired. Fewer PCs sleep each day, so the harvested share depends on
-// the period.
-func plantHarvest(t *testing.T, path string) {
-	t.Helper()
-	book, err := accounts.New(accounts.Options{
-		Path: path, Owner: func(by jobs.KeyID) string { return fmt.Sprintf("planted-%02d", by[0]) }, Log: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	const people = 25
-	now := time.Now()
-	spent := make([][]ledger.HourSpend, people)
-	for at := now.Add(-35 * 24 * time.Hour); at.Before(now); at = at.Add(5 * time.Minute) {
-		cores := 400
-		if at.Weekday() != time.Saturday && at.Weekday() != time.Sunday && at.Hour() >= 8 && at.Hour() < 18 {
-			cores = 40 + 5*at.Hour()
-		}
-		book.Saw(accounts.Look{Cores: cores, OfflineCores: 20 * int(now.Sub(at).Hours()/24)}, at)
-		if at.Minute() >= 5 || now.Sub(at) > 28*24*time.Hour {
-			continue // once an hour, and within the life of a job
-		}
-		for n := range spent {
-			h := ledger.HourSpend{Hour: record.HourOf(at)}
-			us := uint64(cores) * 3600e6 / uint64(2*(n+2)*(n+3)) * uint64(20+at.Hour()*at.Day()%30) / 30
-			h.CPU = [ledger.Uses]uint64{
-				ledger.UsefulCPU: us, ledger.RepeatedCPU: us / 100, ledger.FailedCPU: us / 200, ledger.LostCPU: us / 20, ledger.OverheadCPU: us / 50,
-			}
-			spent[n] = append(spent[n], h)
-		}
-	}
-	look := accounts.Look{Accounts: map[jobs.ShardID][]ledger.HourSpend{}}
-	for n, account := range spent {
-		m := &manifest.Manifest{Submitter: jobs.KeyID{byte(n), 1}, Runtime: manifest.RuntimeWasm, Units: 1, Bundle: 1, Expires: now.Add(-time.Hour)}
-		id := jobs.JobID{byte(n), 1}
-		look.Jobs, look.Accounts[jobs.ShardID{Job: id}] = append(look.Jobs, records.Job{ID: id, Manifest: m}), account
-	}
-	book.Saw(look, now)
-	ended, end := context.WithCancel(t.Context())
-	end()
-	book.Run(ended) // writes a last time
-	if err := book.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// browserTools installs what the test needs into a folder, and returns Chromium's path. Where that cannot be had the test
-// is skipped, or fails in CI.
-func browserTools(t *testing.T, dir string) string {
-	t.Helper()
 	chromium, err := exec.LookPath("chromium")
 	for _, name := range []string{"node", "npm"} {
 		if _, e := exec.LookPath(name); err == nil {
@@ -158,18 +41,55 @@ func browserTools(t *testing.T, dir string) string {
 	if err != nil {
 		testenv.Missing(t, "%v (install Chromium, and Node.js 26 with npm)", err)
 	}
-	script, err := os.ReadFile(filepath.FromSlash("../web/testdata/browser.mjs"))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "browser.mjs"), script, 0o600)
-	}
-	if err != nil {
+	b := &browser{t: t, dir: t.TempDir(), chromium: chromium}
+	if err := os.CopyFS(b.dir, os.DirFS(filepath.Join("testdata", "browser"))); err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"install", "--no-save", "--no-audit", "--no-fund", "--ignore-scripts"}, browserPackages...)
-	npm := exec.CommandContext(context.Background(), "npm", args...)
-	npm.Dir = dir
+	args := append([]string{"install", "--no-save", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"}, browserPackages...)
+	npm := exec.CommandContext(t.Context(), "npm", args...)
+	npm.Dir = b.dir
 	if out, err := npm.CombinedOutput(); err != nil {
 		testenv.Missing(t, "npm: %v\n%s", err, out)
 	}
-	return chromium
+	return b
+}
+
+// run runs a script to its end, and reports its problems as errors. PAGE_PICTURES names a folder for its screenshots.
+func (b *browser) run(g *grid, script string, settings map[string]string, actions browserActions) {
+	b.t.Helper()
+	settings["chromium"], settings["pictures"] = b.chromium, os.Getenv("PAGE_PICTURES")
+	text, err := json.Marshal(settings)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	file := filepath.Join(b.dir, "settings.json")
+	g.put(file, string(text))
+	cmd := exec.CommandContext(g.ctx, "node", script, file)
+	cmd.Dir = b.dir
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	requests, err := cmd.StdoutPipe()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	replies, err := cmd.StdinPipe()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		b.t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(requests); lines.Scan(); {
+		name, isAction := strings.CutPrefix(lines.Text(), "ACTION ")
+		if !isAction {
+			b.t.Error(lines.Text())
+		} else if actions[name] == nil {
+			b.t.Fatalf("%s asks for the unknown action %q", script, name)
+		} else if err := json.NewEncoder(replies).Encode(actions[name]()); err != nil {
+			b.t.Error(err)
+		}
+	}
+	if err := cmd.Wait(); err != nil {
+		b.t.Errorf("%s: %v\n%s", script, err, stderr.String())
+	}
 }

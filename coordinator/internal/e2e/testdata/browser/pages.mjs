@@ -1,84 +1,10 @@
-// Looks at the pages of a grid in Chromium, light and wide, dark and narrow: axe-core finds nothing, nothing is wider than
-// the window, no error is in the console, the keyboard gets everywhere, a page follows its job, and without scripts it
-// says the same. Run by `make page-test`: browser.mjs SETTINGS, a JSON file; see TestBrowser of coordinator/internal/e2e.
-import { chromium } from "playwright-core";
-import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { join } from "node:path";
-
-const settings = JSON.parse(readFileSync(process.argv[2], "utf8"));
-const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const problems = [];
-const wrong = (what) => problems.push(what);
-
-const browser = await chromium.launch({
-  executablePath: settings.chromium,
-  args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-});
-
-const open = async (link, options = {}) => {
-  const context = await browser.newContext(options);
-  context.setDefaultTimeout(120000);
-  const page = await context.newPage();
-  const base = new URL(link).origin;
-  page.on("console", (m) => { if (m.type() === "error" || m.type() === "warning") wrong(`${page.url()}: console: ${m.text()}`); });
-  page.on("pageerror", (e) => wrong(`${page.url()}: ${e.message}`));
-  page.on("request", (r) => { if (!r.url().startsWith(base + "/")) wrong(`${page.url()} asks for ${r.url()}`); });
-  await page.goto(link);
-  if (new URL(page.url()).pathname === "/enter") wrong("the link lets nobody in");
-  return { page, context, base };
-};
-
-// The policy lets no script in but the page's own; the debugger's are none of the page's.
-const violations = async (context, page) => {
-  const debug = await context.newCDPSession(page);
-  await debug.send("Runtime.evaluate", { expression: await page.evaluate(() => "axe" in window) ? "" : axe });
-  await debug.detach();
-  return page.evaluate(() => axe.run(document, { resultTypes: ["violations"] }).then((r) =>
-    r.violations.map((v) => `${v.id}: ${v.nodes.slice(0, 3).map((n) => n.target).join(", ")}`)));
-};
-
-const look = async ({ page, context, base }, name, path) => {
-  if (path) await page.goto(base + path);
-  await page.evaluate(() => dispatchEvent(new Event("pagehide"))); // stops live updates, which would race with axe
-  for (const [theme, width] of [["light", 1400], ["dark", 390]]) {
-    await page.emulateMedia({ colorScheme: theme });
-    await page.setViewportSize({ width, height: 900 });
-    await page.locator("h1").waitFor();
-    const where = `${name}, ${theme}, ${width} pixels`;
-    await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth).catch((e) => wrong(`${where}: wider than the window: ${e.message}`));
-    if (settings.pictures) await page.screenshot({ path: join(settings.pictures, `${name}-${theme}-${width}.png`), fullPage: true });
-    for (const v of await violations(context, page)) wrong(`${where}: ${v}`);
-  }
-};
-
-// Tab reaches every link, field and button, shows where it is, and leaves the page again.
-const keyboard = async ({ page, base }, path) => {
-  await page.setViewportSize({ width: 1400, height: 900 });
-  await page.route("**/live.js*", (route) => route.fulfill({ contentType: "text/javascript" }), { times: 1 }); // updates could change the count
-  await page.goto(base + path);
-  const wanted = await page.locator("a[href], button, input:not([type=hidden]), [tabindex='0']").count();
-  const seen = new Set();
-  for (let n = 0; n < wanted + 5; n++) {
-    await page.keyboard.press("Tab");
-    const at = await page.evaluate(() => {
-      const e = document.activeElement;
-      if (!e || e === document.body) return null;
-      const all = [...document.querySelectorAll("a[href], button, input:not([type=hidden]), [tabindex='0']")];
-      return { index: all.indexOf(e), ring: getComputedStyle(e).outlineStyle !== "none" };
-    });
-    if (!at) break;
-    if (!at.ring) wrong(`${path}: focus on element ${at.index} is not to be seen`);
-    seen.add(at.index);
-  }
-  if (seen.size < wanted) wrong(`${path}: the keyboard reaches ${seen.size} of ${wanted}`);
-};
+// Visits every page of the web UI: the keyboard gets everywhere, a page follows its job, and it says the same without scripts.
+import { act, finish, keyboard, look, open, settings, wrong } from "./common.mjs";
 
 // Links expire, so all are opened first.
 const alice = await open(settings.submitter);
 const olga = await open(settings.operator);
 const plain = await open(settings.plain, { javaScriptEnabled: false });
-const owner = await open(settings.panel);
 
 if (new URL(alice.page.url()).pathname !== "/jobs/" + settings.job) wrong(`the link of a job leads to ${alice.page.url()}`);
 await look(alice, "job", "/jobs/" + settings.job);
@@ -160,7 +86,7 @@ await keyboard(olga, "/harvest");
 await olga.page.goto(olga.base + "/jobs");
 await olga.page.locator("#follow", { hasText: "Live" }).waitFor();
 await olga.page.locator("#q").focus();
-console.log("READY"); // the test submits another job now
+await act("submit another job");
 await olga.page.getByText(settings.later).waitFor();
 if (await olga.page.evaluate(() => document.activeElement.id) !== "q") wrong("a change of the page took the keyboard's place");
 
@@ -172,14 +98,4 @@ if (await plain.page.locator("#heat tbody tr").count() !== 28 || await plain.pag
 await plain.page.goto(plain.base + "/jobs");
 if (!(await plain.page.locator("#follow").innerText()).includes("reload the page")) wrong("without scripts nothing says how to see newer numbers");
 
-// The owner's panel names the organisation, and follows the agent without closing details or moving the focus.
-if (!(await owner.page.locator("header").textContent()).includes("Müller & Co")) wrong("the panel does not name the organisation");
-await owner.page.getByText("What was decided").click();
-console.log("PAUSE"); // the test pauses the agent now
-await owner.page.getByRole("button", { name: "Resume", exact: true }).waitFor();
-if (!await owner.page.evaluate(() => document.activeElement.parentElement.open)) wrong("refreshing the panel closed details or moved the focus");
-await look(owner, "panel", "/?update=no");
-
-await browser.close();
-for (const p of problems) console.log("PROBLEM " + p);
-process.exit(problems.length ? 1 : 0);
+await finish();
