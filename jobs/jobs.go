@@ -185,6 +185,9 @@ func (k FailureKind) String() string {
 // MaxFailureText bounds Failure.Text, in bytes.
 const MaxFailureText = 4 << 10
 
+// StoppedText is the failure text of a unit that gridctl cancel has ended. It is part of the protocol, and is never encrypted.
+const StoppedText = "stopped with gridctl cancel"
+
 // Failure is why a unit failed. The zero value means that it did not.
 type Failure struct {
 	Kind FailureKind
@@ -196,8 +199,11 @@ func (f Failure) Failed() bool { return f.Kind != 0 }
 
 // String returns "kind: text".
 func (f Failure) String() string {
-	if f.Text == "" {
+	switch f.Text {
+	case "":
 		return f.Kind.String()
+	case StoppedText: // Its kind is FailureTimeout only for the sake of released peers.
+		return f.Text
 	}
 	return f.Kind.String() + ": " + f.Text
 }

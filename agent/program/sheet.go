@@ -153,6 +153,9 @@ func Millis(ms float64) string {
 
 // Bytes returns a size for people.
 func Bytes(n uint64) string {
+	if n == 1 {
+		return "1 byte"
+	}
 	size, units := float64(n), []string{"bytes", "KiB", "MiB", "GiB", "TiB"}
 	for size >= 1024 && len(units) > 1 {
 		size, units = size/1024, units[1:]

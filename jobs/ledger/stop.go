@@ -8,12 +8,10 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// StoppedText is the failure text of a unit that a record.Stop has ended. Like QuietExitText, it is part of the protocol, and is
-// never encrypted.
-const StoppedText = "stopped with gridctl cancel"
-
 // StoppedFailure returns the failure of a stopped unit. It is a timeout, because released peers refuse a new failure kind.
-func StoppedFailure() jobs.Failure { return jobs.Failure{Kind: jobs.FailureTimeout, Text: StoppedText} }
+func StoppedFailure() jobs.Failure {
+	return jobs.Failure{Kind: jobs.FailureTimeout, Text: jobs.StoppedText}
+}
 
 // IsStopped reports whether a failure is that of a stopped unit.
 func IsStopped(f jobs.Failure) bool { return f == StoppedFailure() }

@@ -117,6 +117,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		NoMail:       m.NoMail,
 		StartFolder:  m.StartFolder,
 		AbsolutePath: m.AbsolutePath,
+		Reused:       m.Reused,
 
 		PrivatePackages: m.PrivatePackages,
 		Unobserved:      m.Unobserved,
@@ -170,6 +171,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		NoMail:       p.GetNoMail(),
 		StartFolder:  p.GetStartFolder(),
 		AbsolutePath: p.GetAbsolutePath(),
+		Reused:       p.GetReused(),
 
 		PrivatePackages: p.GetPrivatePackages(),
 		Unobserved:      p.GetUnobserved(),

@@ -93,6 +93,8 @@ type Manifest struct {
 	StartFolder string
 	// AbsolutePath is the submitter's path of the job's folder, if the units need it; see CanMountAt. It is not part of Identity.
 	AbsolutePath string
+	// Reused is how many units a subset leaves out. It is only displayed, and is 0 in the jobs of earlier releases.
+	Reused uint32
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

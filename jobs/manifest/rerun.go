@@ -19,7 +19,7 @@ func (m *Manifest) RerunOf(id jobs.JobID, units []uint64) *Manifest {
 	again := *m
 	again.Rerun = &Rerun{Of: id, Total: m.Units, Units: units}
 	again.Units, again.Bundle, again.Combine = uint64(len(units)), 1, nil
-	again.Unobserved = m.IsNative()
+	again.Unobserved, again.Reused = m.IsNative(), 0
 	again.Features = append(slices.Clone(m.Features), featureRerun)
 	return &again
 }

@@ -141,6 +141,9 @@ func TestMoreFilesThanAListHolds(t *testing.T) {
 	if data, err := subset.ReadBlob(subset.Inputs[1].Blob); subset.Manifest.IsPacked() || string(data) != "7" {
 		t.Errorf("a subset has the features %v and the file %q, %v", subset.Manifest.Features, data, err)
 	}
+	if m := subset.Manifest; uint64(m.Reused) != build.Manifest.Units-1 || m.RerunOf(jobs.JobID{1}, []uint64{0}).Reused != 0 {
+		t.Errorf("a subset of one in %d units counts %d as reused, or its retry counts some", build.Manifest.Units, m.Reused)
+	}
 }
 
 func TestLargeFileIsSplit(t *testing.T) {

@@ -29,6 +29,7 @@ func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	changed := subset.build.Manifest
 	changed.Bundle = uint32((uint64(m.Bundle)*uint64(len(units)) + m.Units - 1) / m.Units)
 	changed.Units, changed.Features = uint64(len(units)), append(changed.Features, manifest.FeatureSubset)
+	changed.Reused = uint32(m.Units - changed.Units)
 	return subset.finish(false)
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/jobs/ledger"
+	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 )
 
@@ -29,7 +29,7 @@ func TestParallelDeliversItsOtherResultsAfterAUnitIsStopped(t *testing.T) {
 	}
 	g.must("gridctl", "cancel", "parallel", "--unit", "1")
 	out := <-waiting
-	if out.says(t, ledger.StoppedText); out.code != 3 || out.stdout != "start 0\nend 0\nstart 3600\nstart 1\nend 1\n" {
+	if out.says(t, jobs.StoppedText); out.code != 3 || out.stdout != "start 0\nend 0\nstart 3600\nstart 1\nend 1\n" {
 		t.Errorf("got %+v", out)
 	}
 }

@@ -457,7 +457,9 @@ type Manifest struct {
 	// The subfolder of the job's folder in which native units start. Feature "start-folder".
 	StartFolder string `protobuf:"bytes,46,opt,name=start_folder,json=startFolder,proto3" json:"start_folder,omitempty"`
 	// The submitter's absolute path of the job's folder, at which units on Linux see that folder. Feature "absolute-path".
-	AbsolutePath  string `protobuf:"bytes,47,opt,name=absolute_path,json=absolutePath,proto3" json:"absolute_path,omitempty"`
+	AbsolutePath string `protobuf:"bytes,47,opt,name=absolute_path,json=absolutePath,proto3" json:"absolute_path,omitempty"`
+	// With feature "subset": how many units are left out, because the submitter has their results. It is only displayed.
+	Reused        uint32 `protobuf:"varint,48,opt,name=reused,proto3" json:"reused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +821,13 @@ func (x *Manifest) GetAbsolutePath() string {
 		return x.AbsolutePath
 	}
 	return ""
+}
+
+func (x *Manifest) GetReused() uint32 {
+	if x != nil {
+		return x.Reused
+	}
+	return 0
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2527,7 +2536,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xe7\v\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xff\v\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2580,7 +2589,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\ano_mail\x18, \x01(\bR\x06noMail\x12'\n" +
 	"\x06region\x18- \x03(\v2\x0f.grid.v1.EnvVarR\x06region\x12!\n" +
 	"\fstart_folder\x18. \x01(\tR\vstartFolder\x12#\n" +
-	"\rabsolute_path\x18/ \x01(\tR\fabsolutePath\"]\n" +
+	"\rabsolute_path\x18/ \x01(\tR\fabsolutePath\x12\x16\n" +
+	"\x06reused\x180 \x01(\rR\x06reused\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +

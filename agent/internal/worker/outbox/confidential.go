@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 )
@@ -16,7 +17,7 @@ func (o *Outbox) reportedText(s *Shard, text string) string {
 // ProtectText encrypts a failure message if the shard's job is confidential. Stewards must be able to read the
 // marks of a quiet exit and a stop, which have nothing of the job's data.
 func (o *Outbox) ProtectText(s *Shard, text string) string {
-	if text == "" || text == ledger.QuietExitText || text == ledger.StoppedText || !s.Job.Manifest.IsEncrypted() {
+	if text == "" || text == ledger.QuietExitText || text == jobs.StoppedText || !s.Job.Manifest.IsEncrypted() {
 		return text
 	}
 	if s.Key == nil {

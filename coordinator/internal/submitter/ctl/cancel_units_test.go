@@ -11,7 +11,6 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 )
 
 // submitHanging submits four units, and returns when only unit 2 has run for some minutes.
@@ -31,7 +30,7 @@ func (d *desk) stewards() []*gridtest.Machine {
 // expectStopped checks that unit 2 fails soon, and that no unit runs or starts afterwards.
 func (d *desk) expectStopped(within string) {
 	d.t.Helper()
-	d.expect(exitIncomplete, "gridctl results study --wait --timeout "+within).mustMention(d.t, ledger.StoppedText)
+	d.expect(exitIncomplete, "gridctl results study --wait --timeout "+within).mustMention(d.t, jobs.StoppedText)
 	d.expectResultFiles("study-results", 3)
 	started := d.grid.Started()
 	if time.Sleep(2 * time.Minute); d.grid.Running() > 0 || d.grid.Started() != started {
