@@ -3,6 +3,8 @@ package job
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer/records"
@@ -36,6 +38,37 @@ func (l Limits) apply(retry, last *manifest.Manifest) {
 	if l.Timeout != 0 {
 		retry.Timeout, retry.TimeoutIsDefault = l.Timeout, false
 	}
+}
+
+// RetryCommand returns gridctl retry with the flags that double each limit which one of the failed units has exceeded.
+func (j *Job) RetryCommand(failures []jobs.Failure) string {
+	exceeded := func(kind jobs.FailureKind) bool {
+		return slices.ContainsFunc(failures, func(f jobs.Failure) bool { return f.Kind == kind && !ledger.IsStopped(f) })
+	}
+	runs, command := j.Runs(), "gridctl retry "+j.ID().Short()
+	last := runs[len(runs)-1].Manifest
+	if timeout := min(2*last.Timeout, manifest.MaxTimeout); exceeded(jobs.FailureTimeout) && timeout > last.Timeout && !last.TimeoutIsDefault {
+		command += " --unit-timeout " + timeout.String()
+	}
+	if memory, ok := raisedMemory(last, failures); ok && exceeded(jobs.FailureMemory) {
+		command += fmt.Sprintf(" --memory %dMiB", max(1, memory>>20))
+	}
+	return command
+}
+
+// raisedMemory returns twice the memory that the failed units had, and whether a job may have that. If their limit has grown, only
+// their failures name it.
+func raisedMemory(last *manifest.Manifest, failures []jobs.Failure) (memory uint64, ok bool) {
+	had := last.Memory
+	if !last.MemoryGrows() {
+		return 2 * had, last.IsNative() || 2*had <= manifest.MaxMemory
+	}
+	for _, f := range failures {
+		if limit, known := f.ExceededMemory(); known {
+			had = max(had, limit)
+		}
+	}
+	return min(2*had, last.MemoryCeiling), had < last.MemoryCeiling
 }
 
 // Retry submits a run with the job's failed units, or several if their list does not fit into one manifest. It returns the runs that

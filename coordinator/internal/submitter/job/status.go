@@ -91,10 +91,7 @@ func Merge(runs []progress.Status) progress.Status {
 		addRetry(&s, retry)
 	}
 	s.Open = min(s.Open, s.Units)
-	setCounts(&s, min(s.Accepted, s.Units-s.Open), s.Open)
-	if s.Open > 0 && held {
-		s.State = progress.StateHeld
-	}
+	setCounts(&s, min(s.Accepted, s.Units-s.Open), s.Open, held)
 	return s
 }
 
@@ -109,17 +106,9 @@ func addRetry(s *progress.Status, retry progress.Status) {
 }
 
 // setCounts derives the state from counts. The remaining units have failed.
-func setCounts(s *progress.Status, accepted, open uint64) {
-	s.Accepted, s.Open = accepted, open
-	s.Failed = s.Units - s.Accepted - s.Open
-	switch {
-	case s.Open > 0:
-		s.State = progress.StateRunning
-	case s.Accepted == s.Units:
-		s.State = progress.StateDone
-	default:
-		s.State = progress.StateIncomplete
-	}
+func setCounts(s *progress.Status, accepted, open uint64, held bool) {
+	s.Accepted, s.Open, s.Failed = accepted, open, s.Units-accepted-open
+	s.State = progress.StateOf(s.Units, accepted, open, held)
 }
 
 // statusFrom returns the job's status after a poll of its selected runs.
@@ -139,7 +128,7 @@ func (s *Status) needsRecount() bool {
 func (s *Status) recount(ctx context.Context) {
 	counts := map[ledger.Status]uint64{}
 	if s.Of.EachUnit(ctx, func(_ uint64, u Unit) { counts[u.Status]++ }) == nil && counts[ledger.Open] == 0 {
-		setCounts(&s.Status, counts[ledger.Accepted], 0)
+		setCounts(&s.Status, counts[ledger.Accepted], 0, false)
 	}
 }
 

@@ -38,6 +38,8 @@ type Delivery struct {
 	Failure string        `json:"failure,omitempty"` // the command's error
 	// Incomplete is set if Failure only means that some units did not succeed.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Options are the deliver.Options of a command that has failed, for a retry of its job.
+	Options json.RawMessage `json:"options,omitempty"`
 
 	// Output sets the fields below.
 	Sequence uint64 `json:"sequence"` // orders the deliveries, whatever the clock says

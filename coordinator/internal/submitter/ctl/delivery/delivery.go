@@ -366,7 +366,7 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 			d.con.Notify(jobview.StrandedNotice(d.job.ID(), d.job.Manifest().Name))
 		}
 	case !needsChange && d.job.IsOwn() && d.Rows.Any(hasFailed):
-		d.con.Infof("to rerun the failed units%s: %s", d.Options.overwriteCaveat(), d.unlessHeld(ctx, d.Options.retryCommand(d.job, d.Rows)))
+		d.con.Infof("to rerun the failed units%s: %s", d.Options.overwriteCaveat(), d.unlessHeld(ctx, d.retryCommand()))
 	}
 }
 

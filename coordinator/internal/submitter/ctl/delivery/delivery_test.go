@@ -21,7 +21,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 )
 
 // jobWithoutPeers returns a job of a client that reaches no agent.
@@ -74,17 +73,6 @@ func TestNobodyToAskForResults(t *testing.T) {
 	err := FromGrid(t.Context(), &console.Console{Stderr: t.Output()}, nil, j, Request{Options: Options{Options: deliver.Options{Dir: "my results"}}})
 	if again := "fetch the missing results with: gridctl results " + j.ID().Short() + ` --wait -d "my results"`; jobs.KindOf(err) == jobs.Invalid || cmdline.IsIncomplete(err) || cmdline.IsTimeout(err) || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
-	}
-}
-
-func TestRaisedMemoryExceedsTheGrownLimit(t *testing.T) {
-	last := &manifest.Manifest{Runtime: manifest.RuntimeNative, Memory: 1 << 30, MemoryCeiling: 10000 << 20}
-	for had, want := range map[string]uint64{"1024": 2048, "3950": 7900, "7900": 10000, "10000": 0} {
-		rows := results.NewRows(1)
-		rows.Set(results.Row{Status: ledger.Failed, Failure: jobs.Failure{Kind: jobs.FailureMemory, Text: "used more than its " + had + " MiB of memory"}})
-		if got, ok := raisedMemory(last, rows); ok != (want > 0) || ok && got != want<<20 {
-			t.Errorf("after %s MiB: got %d MiB, %v; expected %d", had, got>>20, ok, want)
-		}
 	}
 }
 

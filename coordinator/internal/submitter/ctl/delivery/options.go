@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -14,14 +13,11 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/results/provenance"
 	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/coordinator/internal/submitter/risk"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 )
 
 // Options are the flags of the commands that deliver results.
@@ -138,49 +134,6 @@ func (o *Options) FetchCommand(j *job.Job) string {
 	}
 	// With --table alone, results writes no folder.
 	return command + andThen + "gridctl results " + j.ID().Short() + o.folderArguments(j)
-}
-
-// retryCommand returns the command that reruns the failed units, and delivers the results in the same way.
-func (o *Options) retryCommand(j *job.Job, rows *results.Rows) string {
-	command := "gridctl retry " + j.ID().Short() + raisedLimits(j, rows)
-	if o.NoFolder || o.Concat || o.Follow || o.Combine != "" || o.SkipVerify { // retry lacks these flags.
-		return command + andThen + o.FetchCommand(j)
-	}
-	return command + " --wait" + o.folderArguments(j) + ExportArguments(o.exportsFromShell())
-}
-
-// raisedLimits returns the flags of retry that double each limit which a failed unit has exceeded.
-func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
-	exceeded := func(kind jobs.FailureKind) bool {
-		return rows.Any(func(r results.Row) bool {
-			return r.Status == ledger.Failed && r.Failure.Kind == kind && !ledger.IsStopped(r.Failure)
-		})
-	}
-	runs := j.Runs()
-	last := runs[len(runs)-1].Manifest
-	if timeout := min(2*last.Timeout, manifest.MaxTimeout); exceeded(jobs.FailureTimeout) && timeout > last.Timeout && !last.TimeoutIsDefault {
-		flags += " --unit-timeout " + timeout.String()
-	}
-	if memory, ok := raisedMemory(last, rows); ok && exceeded(jobs.FailureMemory) {
-		flags += fmt.Sprintf(" --memory %dMiB", max(1, memory>>20))
-	}
-	return flags
-}
-
-// raisedMemory returns twice the memory that the failed units had, and whether a job may have that. If their limit has grown, only
-// their failures name it.
-func raisedMemory(last *manifest.Manifest, rows *results.Rows) (memory uint64, ok bool) {
-	had := last.Memory
-	if !last.MemoryGrows() {
-		return 2 * had, last.IsNative() || 2*had <= manifest.MaxMemory
-	}
-	atCeiling := rows.Any(func(r results.Row) bool {
-		if limit, known := r.Failure.ExceededMemory(); known {
-			had = max(had, limit)
-		}
-		return had >= last.MemoryCeiling
-	})
-	return min(2*had, last.MemoryCeiling), !atCeiling
 }
 
 // andThen separates two commands in a hint.

@@ -3,6 +3,7 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"slices"
@@ -119,6 +120,7 @@ func endWait(con *console.Console, login *logins.Login, claim *pending.Claim, er
 		end = claim.Finish
 	case time.Now().After(claim.Expires): // This computer's date may be wrong.
 	case claim.Concluded && !errors.As(err, &joblogError{}):
+		con.Kept.Options, _ = json.Marshal(claim.Options) // The claim has already stored them as JSON.
 		KeepOutput(con, err)
 		end = claim.Discard
 	default:

@@ -126,6 +126,15 @@ func cannotResume(id jobs.JobID, cause error) error {
 	return fmt.Errorf("cannot resume job %s: %w", id.Short(), cause)
 }
 
+// Run is gridctl resume for one job, with the permissions that another command's flags give.
+func Run(ctx context.Context, con *console.Console, login *logins.Login, id jobs.JobID, flags *delivery.Options) error {
+	store, err := login.PendingStore()
+	if err != nil {
+		return err
+	}
+	return runResume(ctx, con, login, store, id, resumeOptions{replace: flags.Replace, acceptRisks: flags.AcceptRisks})
+}
+
 // runResume takes the place of the interrupted command, and continues it from the point at which its job was submitted.
 func runResume(ctx context.Context, con *console.Console, login *logins.Login, store pending.Store, id jobs.JobID, o resumeOptions) error {
 	claim, err := store.Claim(id)

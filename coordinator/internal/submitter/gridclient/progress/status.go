@@ -223,17 +223,22 @@ func (s *Status) add(shards []standing) {
 		}
 	}
 	s.Agents, s.Lessees = len(agents), strings.Join(slices.Collect(maps.Keys(agents)), "")
-	switch {
-	case answered < len(shards):
-	case s.Open > 0 && held:
-		s.State = StateHeld
-	case s.Open > 0:
-		s.State = StateRunning
-	case s.Accepted == s.Units:
-		s.State = StateDone
-	default:
-		s.State = StateIncomplete
+	if answered == len(shards) {
+		s.State = StateOf(s.Units, s.Accepted, s.Open, held)
 	}
+}
+
+// StateOf names the state of a job whose counts are known, and which has not ended as a whole.
+func StateOf(units, accepted, open uint64, held bool) string {
+	switch {
+	case open > 0 && held:
+		return StateHeld
+	case open > 0:
+		return StateRunning
+	case accepted == units:
+		return StateDone
+	}
+	return StateIncomplete
 }
 
 // Ended returns what ended a job as a whole: StateExpired, StateCancelled, StateSealed, or "".
