@@ -16,7 +16,6 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/admission"
-	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
@@ -111,56 +110,22 @@ func (c *Coordinator) addJobs(to *gridv1.CoordinatorStatus) error {
 	return nil
 }
 
+// jobOf describes a job with the state and the counts that the web UI shows.
 func (c *Coordinator) jobOf(j records.Job) (*gridv1.SeededJob, error) {
-	state, count, err := c.progressOf(j)
+	row, _, err := c.webJobWithFamily(j)
 	if err != nil {
 		return nil, err
 	}
-	m, seeded := j.Manifest, c.seeder.Progress(j.ID)
+	seeded := c.seeder.Progress(j.ID)
 	out := &gridv1.SeededJob{
-		Job: j.ID[:], Name: m.Name, Submitter: m.Submitter[:], Owner: c.node.Store.Owner(m.Submitter),
-		Units: m.Units, Accepted: count.Accepted, Failed: count.Failed, ExpiresMs: m.Expires.UnixMilli(),
-		Seeded: uint32(seeded.Agents), BlobsWaiting: uint32(seeded.Waits), State: state,
+		Job: j.ID[:], Name: row.Name, Submitter: row.Submitter[:], Owner: row.Owner,
+		Units: row.Units + row.Reused, Accepted: row.Accepted + row.Reused, Failed: row.Failed, ExpiresMs: row.Expires.UnixMilli(),
+		Seeded: uint32(seeded.Agents), BlobsWaiting: uint32(seeded.Waits), State: row.State,
 	}
 	if seeded.Why != nil {
 		out.Why = program.Brief(seeded.Why.Error(), maxText)
 	}
 	return out, nil
-}
-
-// progressOf returns the state and the counts of a job, which may be archived.
-func (c *Coordinator) progressOf(j records.Job) (state string, count throughput.Count, err error) {
-	count, err = c.gather.Job(j)
-	if err != nil {
-		return "", count, err
-	}
-	cancelled, sealed, err := c.node.Store.Query().Over(j.ID)
-	if err != nil {
-		return "", count, err
-	}
-	state = stateOf(j.Manifest.Units, count, cancelled, sealed)
-	if state == web.Running && why.IsStranded(j.Manifest, c.node.Revocations()) {
-		state = web.Held
-	}
-	return state, count, nil
-}
-
-// stateOf names the state of a job as gridctl does.
-func stateOf(units uint64, c throughput.Count, cancelled, sealed bool) string {
-	switch {
-	case cancelled:
-		return web.Cancelled
-	case sealed:
-		return web.Sealed
-	case !c.Known:
-		return web.Unknown
-	case c.Open > 0:
-		return web.Running
-	case c.Accepted == units:
-		return web.Done
-	default:
-		return web.Incomplete
-	}
 }
 
 // health is what problems looks at.
@@ -247,7 +212,12 @@ func (h health) onlyAsleep() bool {
 	return h.servers >= enrolledServers && h.reachable+h.offline >= 2
 }
 
-// machineProblems describes the machines that need approval, are replaced, absent or faulty, cannot write, or cannot be woken.
+// isServerOff reports whether an always-on agent is off, unless an operator has drained it or another problem explains that.
+func isServerOff(m *gridv1.EnrolledMachine) bool {
+	return peer.Class(m.GetClass()) == peer.AlwaysOn && !m.GetOn() && !why.IsDrained(m) && !why.IsGone(m)
+}
+
+// machineProblems describes the machines that need approval, are off, replaced, absent or faulty, cannot write, or cannot be woken.
 func machineProblems(machines []*gridv1.EnrolledMachine, waiting []admission.WaitingKey, now time.Time) []string {
 	out := approvalProblems(waiting, machines)
 	machines = slices.DeleteFunc(slices.Clone(machines), func(m *gridv1.EnrolledMachine) bool { return isWaiting(m, waiting) })
@@ -263,6 +233,10 @@ func machineProblems(machines []*gridv1.EnrolledMachine, waiting []admission.Wai
 			out = append(out, fmt.Sprintf("%d machines %s: gridctl nodes --all lists them", len(affected), summary))
 		}
 	}
+	list(where(isServerOff), "in all are always-on and off", func(m machine) {
+		out = append(out, fmt.Sprintf("the always-on agent on %s (%s) is off: start it, or revoke it if it is gone",
+			cmp.Or(m.GetEntry().GetDetails().GetHost(), "an unknown host"), jobs.AgentID(m.GetId()).Short()))
+	})
 	list(where(func(m machine) bool { return why.IsReplaced(m) }), "in all were probably reinstalled", func(m machine) {
 		out = append(out, why.DescribeGone(m.GetId(), m.GetEntry().GetDetails().GetHost(), m))
 	})

@@ -9,7 +9,6 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/admission"
-	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -20,7 +19,11 @@ func TestProblems(t *testing.T) {
 	faulty := &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{Faults: []*gridv1.MachineFault{{JobName: "new"}, {JobName: "old"}}}}
 	faults := []string{why.DescribeFault(faulty, faulty.GetEntry().GetFaults()[0]), why.DescribeFault(faulty, faulty.GetEntry().GetFaults()[1])}
 	unwoken := &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{Details: &gridv1.MachineDetails{Wake: true}, UnansweredWakes: 3}}
-	server := []*gridv1.EnrolledMachine{{Class: gridv1.Class_CLASS_ALWAYS_ON}}
+	server := func(on, drained bool) []*gridv1.EnrolledMachine {
+		id, entry := jobs.AgentID{0xab}, &gridv1.MachineEntry{Details: &gridv1.MachineDetails{Host: "rack-1"}, Drained: &drained}
+		return []*gridv1.EnrolledMachine{{Id: id[:], Class: gridv1.Class_CLASS_ALWAYS_ON, On: on, Entry: entry}}
+	}
+	const serverOff = "the always-on agent on rack-1 (ab000000) is off: start it, or revoke it if it is gone"
 	for name, test := range map[string]struct {
 		is   func(*health)
 		want []string
@@ -41,9 +44,11 @@ func TestProblems(t *testing.T) {
 				h.reachable, h.offline, h.jobs = 0, 6, []*gridv1.SeededJob{{State: "unknown", Seeded: 3}}
 			}, nil,
 		},
-		"all PCs sleep beside a server": {func(h *health) { h.reachable, h.servers, h.offline, h.machines = 1, 1, 6, server }, nil},
+		"all PCs sleep beside a server": {func(h *health) { h.reachable, h.servers, h.offline, h.machines = 1, 1, 6, server(true, false) }, nil},
+		"a server is off":               {func(h *health) { h.machines = server(false, false) }, []string{serverOff}},
+		"a drained server is off":       {func(h *health) { h.machines = server(false, true) }, nil},
 		"the server is gone at night": {
-			func(h *health) { h.reachable, h.offline, h.machines = 0, 6, server }, []string{"no agent can be reached: jobs wait until one can"},
+			func(h *health) { h.reachable, h.offline, h.machines = 0, 6, server(false, false) }, []string{"no agent can be reached: jobs wait until one can", serverOff},
 		},
 		"a firewall": {
 			func(h *health) { h.unreachable = 2 },
@@ -91,24 +96,6 @@ func TestProblems(t *testing.T) {
 				t.Errorf("got %q, expected %q", got, test.want)
 			}
 		})
-	}
-}
-
-func TestStateOf(t *testing.T) {
-	for want, is := range map[string]struct {
-		count             throughput.Count
-		cancelled, sealed bool
-	}{
-		"unknown":    {throughput.Count{Accepted: 10}, false, false},
-		"running":    {throughput.Count{Open: 1, Accepted: 9, Known: true}, false, false},
-		"done":       {throughput.Count{Accepted: 10, Known: true}, false, false},
-		"incomplete": {throughput.Count{Accepted: 9, Failed: 1, Known: true}, false, false},
-		"cancelled":  {throughput.Count{Open: 1, Known: true}, true, false},
-		"sealed":     {throughput.Count{}, false, true},
-	} {
-		if got := stateOf(10, is.count, is.cancelled, is.sealed); got != want {
-			t.Errorf("got %s, expected %s", got, want)
-		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/groups"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
@@ -34,7 +35,8 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 		if err != nil {
 			return err
 		}
-		c.results = browse.New(func() (*gridclient.Client, error) { return gridclient.ForNode(c.node) }, c.log.With("component", "page"))
+		connect := func() (*gridclient.Client, error) { return gridclient.ForNode(c.node) }
+		c.results = browse.New(connect, c.gather.Shards, c.log.With("component", "page"))
 		c.page, err = web.New(web.Options{
 			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Audit: c.auditPage, Grid: web.Grid{
 				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Find: c.findJobs, Details: c.details,
@@ -160,19 +162,30 @@ func (c *Coordinator) webRun(j records.Job) (web.Job, error) {
 }
 
 func (c *Coordinator) describeRun(j records.Job) (web.Job, error) {
-	state, n, err := c.progressOf(j)
+	n, err := c.gather.Job(j)
+	if err != nil {
+		return web.Job{}, err
+	}
+	cancelled, sealed, err := c.node.Store.Query().Over(j.ID)
 	if err != nil {
 		return web.Job{}, err
 	}
 	m := j.Manifest
 	out := web.Job{
-		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: state,
+		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), Reused: uint64(m.Reused),
 		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Lent: n.Lent, Agents: n.Agents,
 		CPU: n.CPU, Rate: n.Rate, TimeLeft: n.Left, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit, Subset: m.IsSubset(),
 		Stranded: n.Open > 0 && why.IsStranded(m, c.node.Revocations()),
 	}
-	if out.State == web.Running && n.Held {
-		out.State = web.Held
+	switch {
+	case cancelled:
+		out.State = web.Cancelled
+	case sealed:
+		out.State = web.Sealed
+	case !n.Known:
+		out.State = web.Unknown
+	default:
+		out.State = progress.StateOf(m.Units, n.Accepted, n.Open, n.Held || out.Stranded)
 	}
 	if s := c.seeder.Progress(j.ID); s.Agents == 0 && s.Why != nil {
 		out.Waits = program.Brief(s.Why.Error(), maxText)
@@ -226,23 +239,18 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 }
 
 // addUnits adds the inputs and the unfinished and failed units of an original job, whose counts are in d.Whole.
-func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Job) error {
-	shards, err := c.gather.Shards(j)
-	if err != nil {
-		return err
-	}
-	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed}
-	counts.ByShard = lists.Map(shards, (*gridv1.SummaryReply).GetFailed)
+func (c *Coordinator) addUnits(ctx context.Context, d *web.Details, j records.Job) (err error) {
 	if d.Whole.Open > 0 {
 		if d.Unfinished, err = c.results.Unfinished(ctx, j.ID); err != nil {
 			return err
 		}
 	}
-	found, err := c.results.Find(ctx, counts)
+	found, err := c.results.Find(ctx, browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed, Settled: d.Whole.CanBeRetried()})
 	if err != nil {
 		return err
 	}
 	d.Inputs, d.Failures, d.Problems = found.Inputs, found.Failures, found.Problems
+	d.Retry, d.OnHold = found.Retry, j.Control().Held
 	return nil
 }
 

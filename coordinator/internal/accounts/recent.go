@@ -32,7 +32,10 @@ var (
 		[]string{"window", "submitter", "use"}, nil)
 )
 
-// longestWindow is the only window that is also exported by submitter.
+// DefaultPeriod is the period of the figures in Grafana, the web UI and gridctl savings. It ends now.
+const DefaultPeriod = 30 * day * time.Hour
+
+// longestWindow is the label of DefaultPeriod, which is the only window that is also exported by submitter.
 const longestWindow = "30d"
 
 // windowStarts returns the start of each window by its label.
@@ -40,7 +43,7 @@ func windowStarts(now time.Time) map[string]time.Time {
 	const oneDay = day * time.Hour
 	return map[string]time.Time{
 		"1h": now.Add(-time.Hour), "today": now.Truncate(oneDay), "1d": now.Add(-oneDay), "7d": now.Add(-7 * oneDay),
-		longestWindow: now.Add(-30 * oneDay),
+		longestWindow: now.Add(-DefaultPeriod),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -13,6 +14,8 @@ import (
 	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
+	"idlegrid/jobs/record"
 )
 
 const (
@@ -29,7 +32,7 @@ type Destination func(partial bool) io.Writer
 
 // Table writes the same CSV as gridctl results --table.
 func (r *Reader) Table(ctx context.Context, id jobs.JobID, to Destination) error {
-	return r.withOutput(ctx, id, func(o output) error { return table.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
+	return r.withOutput(ctx, id, "", &contents{}, func(o output) error { return table.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
 }
 
 // DoubtfulHeaderError means that the first line of a unit's output looks like data. Header is that line, and is untrusted.
@@ -39,13 +42,59 @@ func (e DoubtfulHeaderError) Error() string {
 	return fmt.Sprintf("the header %.60q looks like data", e.Header)
 }
 
-// Rows writes the same CSV as gridctl results --table --rows. Unless trustHeader is set, it writes nothing and returns a
-// DoubtfulHeaderError where gridctl would warn.
-func (r *Reader) Rows(ctx context.Context, id jobs.JobID, trustHeader bool, to Destination) error {
-	return r.withOutput(ctx, id, func(o output) error { return o.writeRows(id, trustHeader, to) })
+// RowsError means that the units' output cannot be joined. Files has the result files of one unit, which the user may choose instead.
+type RowsError struct {
+	table.JoinError
+	Files []string
 }
 
-// output is the standard output of all units of a job.
+// RowsOptions select what Rows joins.
+type RowsOptions struct {
+	// From is the name or glob of a result file. Without it, Rows joins the standard output. If no unit has printed anything and
+	// none has several result files, it joins those.
+	From string
+	// TrustHeader accepts a header for which gridctl would warn. Otherwise that is a DoubtfulHeaderError.
+	TrustHeader bool
+}
+
+// anyFile is the glob for a unit's only result file.
+const anyFile = "**"
+
+// Rows writes the same CSV as gridctl results --table --rows. After a RowsError or a DoubtfulHeaderError, it has written nothing.
+func (r *Reader) Rows(ctx context.Context, id jobs.JobID, options RowsOptions, to Destination) error {
+	var seen contents
+	join := func(from string) error {
+		return r.withOutput(ctx, id, from, &seen, func(o output) error { return o.writeRows(options.TrustHeader, to) })
+	}
+	err := join(options.From)
+	if errors.As(err, new(table.JoinError)) && options.From == "" && !seen.printed && len(seen.files) == 1 {
+		// If that fails too, the user chooses the file by name, and then gets its error.
+		if fileErr := join(anyFile); !errors.As(fileErr, new(table.JoinError)) {
+			return fileErr
+		}
+	}
+	if cause, ok := errors.AsType[table.JoinError](err); ok {
+		return RowsError{cause, seen.files}
+	}
+	return err
+}
+
+// contents summarises the results of a job's units.
+type contents struct {
+	mu      sync.Mutex // guards everything below while results arrive
+	printed bool       // some unit has standard output
+	files   []string   // of the unit that has most
+}
+
+func (c *contents) add(o *record.OutcomeStream) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.printed = c.printed || o.Stdout.Size > 0; len(o.Files) > len(c.files) {
+		c.files = lists.Map(o.Files, func(f record.StreamFile) string { return f.Path })
+	}
+}
+
+// output is the standard output, or one result file, of all units of a job.
 type output struct {
 	rows       *results.Rows
 	parameters results.Parameters
@@ -53,31 +102,23 @@ type output struct {
 	partial    bool
 }
 
-func (o output) writeRows(id jobs.JobID, trustHeader bool, to Destination) (err error) {
+func (o output) writeRows(trustHeader bool, to Destination) error {
 	if !trustHeader {
-		var changes table.Changes
-		if changes, err = table.WriteRowsCSV(io.Discard, o.rows, o.parameters, o.spool); err == nil && changes.DoubtfulHeader != "" {
+		changes, err := table.WriteRowsCSV(io.Discard, o.rows, o.parameters, o.spool)
+		if err != nil {
+			return err
+		} else if changes.DoubtfulHeader != "" {
 			return DoubtfulHeaderError{changes.DoubtfulHeader}
 		}
 	}
-	if err == nil {
-		// Unlike the table, the joined rows have no column that shows a failed unit.
-		partial := o.partial || o.rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted })
-		_, err = table.WriteRowsCSV(to(partial), o.rows, o.parameters, o.spool)
-	}
-	if jobs.KindOf(err) != jobs.Invalid {
-		return err
-	}
-	if cause, ok := errors.AsType[table.JoinError](err); ok {
-		err = cause
-	}
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the rows cannot be joined: %w", err),
-		"Each unit must print CSV with a header, or JSON objects, and nothing else. Download the table instead, or use "+
-			"gridctl results %s --table rows.csv --rows, with --columns for CSV without a header or --from for a result file.", id.Short())
+	// Unlike the table, the joined rows have no column that shows a failed unit.
+	partial := o.partial || o.rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted })
+	_, err := table.WriteRowsCSV(to(partial), o.rows, o.parameters, o.spool)
+	return err
 }
 
 // withOutput collects the output in a temporary file, because a table's first bytes depend on all of it.
-func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, write func(output) error) error {
+func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, from string, seen *contents, write func(output) error) error {
 	return r.withJob(ctx, id, func(s *session) (err error) {
 		if s.job.Units() > maxTableUnits {
 			return errTableTooLarge()
@@ -86,14 +127,17 @@ func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, write func(outpu
 		if err != nil {
 			return err
 		}
-		spool, err := table.NewSpool(s.job.Units(), "")
+		spool, err := table.NewSpool(s.job.Units(), from)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, spool.Close()) }()
 		var size atomic.Int64
 		rows, err := s.fetchAll(ctx, false, func(unit uint64, r *results.Result) error {
-			if size.Add(r.Data().Stdout.Size) > maxTableBytes {
+			seen.add(r.Data())
+			if chosen, err := spool.Choose(unit, r.Data()); err != nil {
+				return err
+			} else if size.Add(chosen.Size) > maxTableBytes {
 				return errTableTooLarge()
 			}
 			return spool.Put(unit, r)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -26,6 +27,8 @@ const (
 	maxFailures = 20
 	// maxStderr bounds what is kept of each, in bytes.
 	maxStderr = 2 << 10
+	// retryTimeout bounds the time for reading all failures, on which the retry command depends.
+	retryTimeout = 4 * time.Second
 )
 
 // Failure is a unit that has failed, or of which two outcomes have enough reports.
@@ -38,20 +41,14 @@ type Failure struct {
 	Missing    string // why it is not known
 }
 
-// failedUnit is a unit with its number in the original.
-type failedUnit struct {
-	number uint64
-	job.Unit
-}
-
 // failedByStewards lists the first failed units of a job without retries. It pulls no reports.
-func (s *session) failedByStewards(ctx context.Context, counts Counts) (failed []failedUnit, err error) {
-	for n, count := range counts.ByShard {
+func (s *session) failedByStewards(ctx context.Context, run *records.Job, shards []*gridv1.SummaryReply) (failed []numberedUnit, err error) {
+	for n, shard := range shards {
 		room := maxFailures - len(failed)
-		if count == 0 || room == 0 {
+		if shard.GetFailed() == 0 || room == 0 {
 			continue
 		}
-		more, askErr := s.askStewards(ctx, &counts.Job, uint32(n), room)
+		more, askErr := s.askStewards(ctx, run, uint32(n), room)
 		if askErr != nil && err == nil {
 			err = s.unavailable(ctx, fmt.Sprint("the failures of shard ", n), askErr)
 		}
@@ -61,7 +58,7 @@ func (s *session) failedByStewards(ctx context.Context, counts Counts) (failed [
 }
 
 // askStewards returns the first readable answer of a shard's stewards.
-func (s *session) askStewards(ctx context.Context, run *records.Job, number uint32, most int) (failed []failedUnit, err error) {
+func (s *session) askStewards(ctx context.Context, run *records.Job, number uint32, most int) (failed []numberedUnit, err error) {
 	shard := jobs.ShardID{Job: run.ID, Shard: number}
 	ask := func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		reply, err := gridv1.NewStewardClient(conn).Failures(ctx, &gridv1.FailuresRequest{Shard: records.ShardToProto(shard), Most: uint32(most)})
@@ -79,7 +76,7 @@ func (s *session) askStewards(ctx context.Context, run *records.Job, number uint
 	return nil, err
 }
 
-func failedFromProto(run *records.Job, units []*gridv1.FailedUnit) (failed []failedUnit, err error) {
+func failedFromProto(run *records.Job, units []*gridv1.FailedUnit) (failed []numberedUnit, err error) {
 	for _, p := range units {
 		if p.GetUnit() >= run.Manifest.Units {
 			return nil, jobs.Errorf(jobs.Invalid, "a steward lists unit %d of a job with %d units", p.GetUnit(), run.Manifest.Units)
@@ -99,36 +96,83 @@ func failedFromProto(run *records.Job, units []*gridv1.FailedUnit) (failed []fai
 		if err := errors.Join(errs[:]...); err != nil {
 			return nil, err
 		}
-		failed = append(failed, failedUnit{p.GetUnit(), u})
+		failed = append(failed, numberedUnit{p.GetUnit(), u})
 	}
 	return failed, nil
 }
 
-// failedByReports lists the first failed units of a job with retries. Stewards know only one run each, so it pulls the reports,
-// but only of the shards in which the original has failures.
-func (s *session) failedByReports(ctx context.Context, counts Counts) (failed []failedUnit, _ error) {
-	wanted := int(min(counts.Failing, maxFailures))
-	for first, units := uint64(0), s.job.Units(); first < units && len(failed) < wanted; first += progress.WindowUnits {
+// eachFailed visits the failed units of a job and its retries in order, until visit returns false. It pulls the reports, but only
+// of the shards in which the original has failures.
+func (r *Reader) eachFailed(ctx context.Context, s *session, visit func(numberedUnit) bool) error {
+	original := s.job.Selected()
+	shards, err := r.shards(original)
+	if err != nil {
+		return err
+	}
+	for first, units := uint64(0), s.job.Units(); first < units; first += progress.WindowUnits {
 		end := min(first+progress.WindowUnits, units)
-		shards := counts.ByShard[progress.ShardOf(counts.Job, first).Shard : progress.ShardOf(counts.Job, end-1).Shard+1]
-		if slices.Max(shards) == 0 {
+		covered := shards[progress.ShardOf(original, first).Shard : progress.ShardOf(original, end-1).Shard+1]
+		if !slices.ContainsFunc(covered, func(shard *gridv1.SummaryReply) bool { return shard.GetFailed() > 0 }) {
 			continue
 		}
 		window, err := s.window(ctx, first, end)
 		if err != nil {
-			return failed, err
+			return err
 		}
 		for i, u := range window.Units {
-			if u.Status == ledger.Failed && len(failed) < wanted {
-				failed = append(failed, failedUnit{first + uint64(i), u})
+			if u.Status == ledger.Failed && !visit(numberedUnit{first + uint64(i), u}) {
+				return nil
 			}
 		}
 	}
-	return failed, nil
+	return nil
+}
+
+// failedByReports returns the failures from the first to before the end, counted among the failed units.
+func (r *Reader) failedByReports(ctx context.Context, s *session, first, end int) (failed []numberedUnit, err error) {
+	seen := 0
+	err = r.eachFailed(ctx, s, func(u numberedUnit) bool {
+		if seen++; seen > first {
+			failed = append(failed, u)
+		}
+		return seen < end
+	})
+	return failed, err
+}
+
+// Failed is Units for a part of the failed units, without previews.
+func (r *Reader) Failed(ctx context.Context, id jobs.JobID, first, end uint64) (list List, err error) {
+	err = r.withJob(ctx, id, func(s *session) error {
+		failed, err := r.failedByReports(ctx, s, int(first), int(end))
+		list = s.list(ctx, failed)
+		return err
+	})
+	return list, err
+}
+
+// retryCommand returns the command that gridctl prints for a job's failures, or "" if not all of them can be read in time.
+func (r *Reader) retryCommand(ctx context.Context, counts Counts) (command string) {
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	defer cancel()
+	err := r.withSession(ctx, counts.Job.ID, func(s *session) error {
+		var failures []jobs.Failure
+		err := r.eachFailed(ctx, s, func(u numberedUnit) bool {
+			failures = append(failures, u.Failure)
+			return true
+		})
+		if err == nil && uint64(len(failures)) >= counts.Failing {
+			command = s.job.RetryCommand(failures)
+		}
+		return err
+	})
+	if err != nil {
+		r.log.Debug("cannot read all failures for the retry command", "job", counts.Job.ID.Short(), "err", err)
+	}
+	return command
 }
 
 // describeFailures adds the failed units to the findings, with their parameters and standard error.
-func (s *session) describeFailures(ctx context.Context, failed []failedUnit, f, previous *Findings) {
+func (s *session) describeFailures(ctx context.Context, failed []numberedUnit, f, previous *Findings) {
 	id, encrypted := s.job.ID().Short(), s.job.Manifest().IsEncrypted()
 	var units []job.Unit
 	for _, u := range failed {

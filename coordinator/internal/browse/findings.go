@@ -30,14 +30,15 @@ const (
 type Counts struct {
 	Job     records.Job // the original
 	Retries int
-	Failing uint64   // units that have failed, after retries
-	ByShard []uint64 // the same for each shard of the original, without retries
+	Failing uint64 // units that have failed, after retries
+	Settled bool   // no unit is running, and the failed ones can be retried
 }
 
 // Findings are the parts of a job's page that only agents have.
 type Findings struct {
 	Inputs   []manifest.Input // nil if there are none, or they are not known
 	Failures []Failure        // the first few
+	Retry    string           // the command that reruns the failed units of a settled job; empty if it is not known
 	Problems []string         // why parts are missing
 
 	at      time.Time
@@ -58,9 +59,9 @@ func (f *Findings) current(now Counts) bool {
 	return f.counts.Failing == now.Failing && !f.partial || time.Since(f.at) < findInterval
 }
 
-// superseded reports whether some of the failures may be none any more.
+// superseded reports whether the failures or the retry command may no longer be right.
 func (f *Findings) superseded(now Counts) bool {
-	return now.Retries != f.counts.Retries || now.Failing < f.counts.Failing
+	return now.Retries != f.counts.Retries || now.Settled != f.counts.Settled || now.Failing < f.counts.Failing
 }
 
 func (f *Findings) addProblem(err error) {
@@ -120,15 +121,19 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 			f.Inputs = slices.Collect(contents.AllInputs())
 		}
 	}
-	var failed []failedUnit
+	shards, err := r.shards(counts.Job)
+	if err != nil {
+		return nil, err
+	}
+	var failed []numberedUnit
 	switch {
 	case counts.Failing == 0:
 		return f, nil
 	case counts.Retries == 0:
-		failed, err = s.failedByStewards(ctx, counts)
-	default:
+		failed, err = s.failedByStewards(ctx, &counts.Job, shards)
+	default: // Stewards know only one run each.
 		err = r.withSession(ctx, counts.Job.ID, func(s *session) (err error) {
-			failed, err = s.failedByReports(ctx, counts)
+			failed, err = r.failedByReports(ctx, s, 0, int(min(counts.Failing, maxFailures)))
 			return err
 		})
 	}
@@ -138,6 +143,10 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 	// The coordinator's counts may be ahead of the stewards that answered, or behind them.
 	f.partial = f.partial || uint64(len(failed)) != min(counts.Failing, maxFailures)
 	s.describeFailures(ctx, failed, f, previous)
+	if counts.Settled && !counts.Job.Manifest.IsEncrypted() { // Only the submitter can read which limits were exceeded.
+		f.Retry = r.retryCommand(ctx, counts)
+		f.partial = f.partial || f.Retry == ""
+	}
 	return f, nil
 }
 

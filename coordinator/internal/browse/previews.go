@@ -68,7 +68,7 @@ func (r *Reader) RecentUnits(ctx context.Context, id jobs.JobID, first, end uint
 			if err != nil {
 				return err
 			}
-			l.List = s.list(ctx, window)
+			l.List = s.list(ctx, numbered(window))
 			s.addPreviews(ctx, window.Units, l.Units)
 			return context.Cause(ctx) // A cancelled request must not leave an incomplete list in the cache.
 		})

@@ -11,11 +11,13 @@ import (
 	"log/slog"
 	"time"
 
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -30,6 +32,7 @@ const (
 // Reader reads results from the agents. Its methods may be called concurrently.
 type Reader struct {
 	connect    func() (*gridclient.Client, error)
+	shards     func(records.Job) ([]*gridv1.SummaryReply, error)
 	log        *slog.Logger
 	sessions   *cache[jobs.JobID, *session]
 	units      *cache[jobs.UnitID, *Unit]
@@ -40,10 +43,11 @@ type Reader struct {
 	searching chan struct{} // holds a token while Find asks agents
 }
 
-// New returns a reader that calls connect whenever it needs a client with an empty store.
-func New(connect func() (*gridclient.Client, error), log *slog.Logger) *Reader {
+// New returns a reader that calls connect whenever it needs a client with an empty store. shards returns the last known counts
+// of a run's shards.
+func New(connect func() (*gridclient.Client, error), shards func(records.Job) ([]*gridv1.SummaryReply, error), log *slog.Logger) *Reader {
 	return &Reader{
-		connect: connect, log: log,
+		connect: connect, shards: shards, log: log,
 		sessions:   newCache[jobs.JobID, *session](sessionLife, maxCached, log),
 		units:      newCache[jobs.UnitID, *Unit](unitLife, maxCached, log),
 		lists:      newCache[listKey, cachedList](listLife, maxLists, log),

@@ -27,7 +27,7 @@ type Summary struct {
 	Preview  Preview  // set only by Units and RecentUnits
 }
 
-// List describes consecutive units of a job.
+// List describes some units of a job.
 type List struct {
 	Columns []string // the names of the parameters
 	Units   []Summary
@@ -53,16 +53,28 @@ func (u *Unit) Close() error {
 	return u.file.Close()
 }
 
-func (s *session) list(ctx context.Context, window *job.Window) (list List) {
+// numberedUnit is a unit with its number in the original.
+type numberedUnit struct {
+	number uint64
+	job.Unit
+}
+
+func numbered(window *job.Window) (units []numberedUnit) {
+	for i, u := range window.Units {
+		units = append(units, numberedUnit{window.First + uint64(i), u})
+	}
+	return units
+}
+
+func (s *session) list(ctx context.Context, units []numberedUnit) (list List) {
 	parameters, err := s.loadParameters(sleepers.WithoutWaking(ctx)) // The page is useful without them.
 	if err != nil {
 		parameters, list.NoParameters = results.NoParameters{}, err
 	}
 	list.Columns = parameters.Columns()
-	for i, u := range window.Units {
-		number := window.First + uint64(i)
+	for _, u := range units {
 		list.Units = append(list.Units, Summary{
-			Number: number, Status: u.Status, Failure: u.Failure, Attempts: u.Attempts, Times: u.From.Times, Values: parameters.Values(number),
+			Number: u.number, Status: u.Status, Failure: u.Failure, Attempts: u.Attempts, Times: u.From.Times, Values: parameters.Values(u.number),
 		})
 	}
 	return list
@@ -96,7 +108,7 @@ func (s *session) loadUnit(ctx context.Context, number uint64, u *Unit) error {
 	if unit := &window.Units[0]; !unit.Outcome.IsZero() && !unit.From.Pack.IsZero() && rows[0].Digest.IsZero() {
 		u.NoOutcome = s.unavailable(ctx, fmt.Sprint("the output of unit ", number), errors.New(rows[0].Reason))
 	}
-	u.List = s.list(ctx, window)
+	u.List = s.list(ctx, numbered(window))
 	if state := s.ended(); state == progress.StateSealed && u.Units[0].Status == ledger.Open {
 		u.NoOutcome = errGone(fmt.Sprint("a result of unit ", number), state) // Agents have deleted the reports too.
 	}

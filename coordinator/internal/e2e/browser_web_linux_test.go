@@ -4,8 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http/httptest"
+	"net/http/httputil"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,29 +35,81 @@ func TestBrowserVisitsEveryPage(t *testing.T) {
 		_, text := get("/jobs/" + id.String())
 		return strings.Contains(text, "incomplete") && strings.Contains(text, "<pre")
 	})
-	g.put(g.path("plots", "job.yaml"), "name: plots\nprogram: plot.wasm\nargs: [\"${size}\"]\nunits: {parameters: {size: [small, large]}}\n")
-	if err := goBuild([]string{"GOOS=wasip1", "GOARCH=wasm"}, "-o", g.path("plots", "plot.wasm"), "./coordinator/internal/web/testdata/plot"); err != nil {
-		t.Fatal(err)
-	}
-	plots := g.submit(g.path("plots", "job.yaml"))
-	g.must("gridctl", "wait", plots.String())
+	plots := g.submitProgram("plot", "args: [\"${size}\"]\nunits: {parameters: {size: [small, large]}}")
+	rows := g.submitProgram("rows", "args: [\"${unit}\"]\nunits: 64\nretries: 0\nmax_failures: unlimited")
+	g.must("gridctl", "wait", plots)
+	g.exits(3, "gridctl", "results", rows, "--wait", "--table", g.path("rows.csv"), "--rows", "--from", "result.csv")
 	g.put(g.path("native", "job.yaml"), "name: needs-native\ncommand: echo ${unit}\nunits: 4\n")
 	waiting := g.submit(g.path("native", "job.yaml"))
-	link := func(who string, job ...string) (link string) {
-		g.as(who, func() {
-			link = strings.TrimSpace(g.must("gridctl", append([]string{"open", "--print"}, job...)...).stdout)
-		})
-		return link
-	}
 	browser.run(g, "pages.mjs", map[string]string{
-		"job": id.String(), "later": "spoken-of-later", "plots": plots.String(), "waiting": waiting.String(),
-		"submitter": link(alice, id.String()), "operator": link(operator), "plain": link(alice),
+		"job": id.String(), "later": "spoken-of-later", "plots": plots, "rows": rows, "joined": g.read("rows.csv"), "waiting": waiting.String(),
+		"submitter": g.webLink(alice, id.String()), "operator": g.webLink(operator), "plain": g.webLink(alice),
 	}, browserActions{
 		"submit another job": func() string { return g.submit(g.job("spoken-of-later", 2, 1e6, "")).String() },
+		"savings": func() (table string) {
+			g.as(operator, func() { table = g.must("gridctl", "savings").stdout })
+			return table
+		},
+		"count inspections": func() string {
+			return fmt.Sprint(strings.Count(g.coordinator.log(), "an operator inspected a machine"))
+		},
+		"stop an agent": func() string { return g.agents[1].stop().String() },
 	})
 }
 
-// plantHarvest writes five weeks of an office into the accounts of a coordinator that has not run yet: PCs that are offered
+// TestBrowserBehindTLS uses the web UI through a proxy with TLS and HTTP/2, in two tabs, while the coordinator hangs and restarts.
+func TestBrowserBehindTLS(t *testing.T) {
+	browser := newBrowser(t)
+	g := emptyGrid(t, patience)
+	var backend atomic.Value // the address of the web UI, which changes with each start
+	quiet := slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
+	proxy := httptest.NewUnstartedServer(&httputil.ReverseProxy{
+		Rewrite:  func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", backend.Load().(string) },
+		ErrorLog: quiet,
+	})
+	proxy.EnableHTTP2, proxy.Config.ErrorLog = true, quiet
+	proxy.StartTLS()
+	defer proxy.Close()
+	defer proxy.CloseClientConnections()
+	findBackend := func() string {
+		all := regexp.MustCompile(`serving the web UI.* address=(\S+)`).FindAllStringSubmatch(g.coordinator.log(), -1)
+		backend.Store(all[len(all)-1][1])
+		return ""
+	}
+	signal := func(s syscall.Signal) func() string {
+		return func() string {
+			if err := g.coordinator.cmd.Process.Signal(s); err != nil {
+				t.Error(err)
+			}
+			return ""
+		}
+	}
+	g.coordinator.flags = append(g.coordinator.flags, "--page-url", proxy.URL)
+	g.openPage(always)
+	findBackend()
+	g.submit(g.job("private-name", 1, 1, ""))
+	browser.run(g, "outage.mjs", map[string]string{}, browserActions{
+		"link": func() string { return g.webLink(alice) }, "operator's link": func() string { return g.webLink(operator) },
+		"freeze": signal(syscall.SIGSTOP), "thaw": signal(syscall.SIGCONT),
+		"stop": func() string { return g.coordinator.stop().String() },
+		"start": func() string {
+			g.coordinator.start()
+			return findBackend()
+		},
+	})
+}
+
+// submitProgram builds a program of the web UI's test data, submits a job with it, and returns the job's ID.
+func (g *grid) submitProgram(name, keys string) string {
+	g.t.Helper()
+	g.put(g.path(name, "job.yaml"), fmt.Sprintf("name: %s\nprogram: unit.wasm\n%s\n", name, keys))
+	if err := goBuild([]string{"GOOS=wasip1", "GOARCH=wasm"}, "-o", g.path(name, "unit.wasm"), "./coordinator/internal/web/testdata/"+name); err != nil {
+		g.t.Fatal(err)
+	}
+	return g.submit(g.path(name, "job.yaml")).String()
+}
+
+// plantHarvest writes forty days of an office into the accounts of a coordinator that has not run yet: PCs that are offered
 // by night and at weekends, and jobs of 25 people that have expired. Fewer PCs sleep each day, so the harvested share depends on
 // the period.
 func plantHarvest(t *testing.T, path string) {
@@ -66,14 +123,14 @@ func plantHarvest(t *testing.T, path string) {
 	const people = 25
 	now := time.Now()
 	spent := make([][]ledger.HourSpend, people)
-	for at := now.Add(-35 * 24 * time.Hour); at.Before(now); at = at.Add(5 * time.Minute) {
+	for at := now.Add(-40 * 24 * time.Hour); at.Before(now); at = at.Add(5 * time.Minute) {
 		cores := 400
 		if at.Weekday() != time.Saturday && at.Weekday() != time.Sunday && at.Hour() >= 8 && at.Hour() < 18 {
 			cores = 40 + 5*at.Hour()
 		}
 		book.Saw(accounts.Look{Cores: cores, OfflineCores: 20 * int(now.Sub(at).Hours()/24)}, at)
-		if at.Minute() >= 5 || now.Sub(at) > 28*24*time.Hour {
-			continue // once an hour, and within the life of a job
+		if at.Minute() >= 5 {
+			continue // once an hour
 		}
 		for n := range spent {
 			h := ledger.HourSpend{Hour: record.HourOf(at)}

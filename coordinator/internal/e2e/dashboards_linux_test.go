@@ -99,8 +99,8 @@ func TestHarvestedShareAgreesEverywhere(t *testing.T) {
 	}
 	_, page := g.browse(operator)("/harvest")
 	for want, text := range map[string]string{
-		fmt.Sprintf("%s: %.1f %%", name, 100*share):                  g.must("gridctl", "savings").stdout,
-		fmt.Sprintf("%s, 30 days: <strong>%.1f %%", name, 100*share): page,
+		fmt.Sprintf("%s: %.1f %%", name, 100*share):         g.must("gridctl", "savings").stdout,
+		fmt.Sprintf("%s: <strong>%.1f %%", name, 100*share): page,
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

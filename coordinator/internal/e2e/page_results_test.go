@@ -7,7 +7,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+
+	"idlegrid/jobs"
 )
 
 // checkPageResults compares the results in the web UI with those of gridctl, for a job with parameters and a retried unit.
@@ -42,7 +45,7 @@ func (g *grid) checkPageResults() {
 	})
 	expect("", http.StatusOK, "75 % accepted", "25 % failed", "1 of 1", "Unit 2<", "failure\ufffdfails")
 	expect("/units", http.StatusOK, "grün", "<td>exit code 3", "<td class=\"preview\"><code>")
-	expect("/rows.csv", http.StatusBadRequest, "The rows cannot be joined: ")
+	expect("/rows.csv", http.StatusBadRequest, "The rows cannot be joined. ")
 	expect("/units/1", http.StatusOK, ">accepted<", "grün\ufffdfails")
 	expect("/units/2", http.StatusOK, ">failed<", "<dd>3</dd>", "failure\ufffdfails")
 	if got, want := expect("/table.csv", http.StatusOK, "'=A1"), g.read("sweep.csv"); got != want {
@@ -75,6 +78,10 @@ func (g *grid) checkPageAfterRetry() {
 	g.exits(3, "gridctl", "wait", id)
 	get := g.browse(alice)
 	g.until("the page shows the failure", func() bool { _, text := get("/jobs/" + id); return strings.Contains(text, `id="f-0"`) })
+	g.until("the page doubles the limit", func() bool {
+		_, text := get("/jobs/" + id)
+		return strings.Contains(text, " --unit-timeout 2ms --wait")
+	})
 	g.must("gridctl", "retry", id, "--unit-timeout", "1m")
 	var text string
 	g.until("the page shows the job as done", func() bool { _, text = get("/jobs/" + id); return strings.Contains(text, "state done") })
@@ -85,6 +92,30 @@ func (g *grid) checkPageAfterRetry() {
 		_, list := get("/jobs?q=slow")
 		return strings.Count(list, "state done") == 2
 	})
+}
+
+// checkStatesAgree compares gridctl, the web UI and gridcoordinator status, for a held job and for one that reuses results.
+func (g *grid) checkStatesAgree() {
+	g.t.Helper()
+	get := g.browse(alice)
+	expect := func(id jobs.JobID, state string, accepted, units int) {
+		g.t.Helper()
+		line := regexp.MustCompile(fmt.Sprintf(`%s +%d/%d .*%s`, state, accepted, units, id.Short()))
+		g.until("all views show job "+id.Short()+" as "+state, func() bool {
+			_, list := get("/jobs?q=" + id.Short())
+			return strings.Contains(list, "state "+state) && strings.Contains(list, fmt.Sprintf(`>%d<span class="soft"> of </span>%d<`, accepted, units)) &&
+				line.MatchString(g.must("gridcoordinator", "status", "--state", g.coordinator.state).stdout)
+		})
+		g.must("gridctl", "status", id.String()).says(g.t, state, fmt.Sprint(accepted, "/", units))
+	}
+	held := g.submit(g.job("endless", 1, 1e15, ""))
+	g.must("gridctl", "hold", held.String())
+	expect(held, "held", 0, 1)
+	g.must("gridctl", "cancel", "--yes", held.String())
+
+	g.must("gridctl", "submit", g.job("growing", 2, 1, "reuse: true"), "--wait", "-d", g.path("growing-results"))
+	grown := g.submit(g.job("growing", 3, 1, "reuse: true"))
+	expect(grown, "done", 3, 3)
 }
 
 // compareZip checks that a zip file has all files of a results folder, with the same content.

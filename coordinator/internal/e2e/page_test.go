@@ -43,12 +43,18 @@ func (g *grid) as(who string, f func()) {
 	f()
 }
 
+// webLink returns a login link of the web UI, which may lead to a job.
+func (g *grid) webLink(who string, job ...string) (link string) {
+	g.as(who, func() {
+		link = strings.TrimSpace(g.must("gridctl", append([]string{"open", "--print"}, job...)...).stdout)
+	})
+	return link
+}
+
 // browse opens a link as somebody, and returns a function that gets pages.
 func (g *grid) browse(who string) (get func(path string) (int, string)) {
 	g.t.Helper()
-	var link string
-	g.as(who, func() { link = strings.TrimSpace(g.must("gridctl", "open", "--print").stdout) })
-	base, enter, _ := strings.Cut(link, "/enter")
+	base, enter, _ := strings.Cut(g.webLink(who), "/enter")
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		g.t.Fatal(err)
@@ -110,6 +116,7 @@ func TestPage(t *testing.T) {
 	if _, text := get("/jobs"); strings.Contains(text, "failing") {
 		t.Errorf("another submitter's list: %s", text)
 	}
+	g.checkStatesAgree()
 	g.checkPageAfterRetry()
 	g.checkPageResults()
 }

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"mime"
+	"net/http"
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/jobs"
@@ -109,21 +111,31 @@ func (p *Page) sendTable(r *resultsRequest) error {
 	return p.sendExport(r, ".csv", p.o.Grid.Results.Table)
 }
 
-// headerView asks whether a line that looks like data is the header of the joined rows.
-type headerView struct {
-	Job    Job
-	Header string
+// rowsView asks what to join, or whether a line that looks like data is the header.
+type rowsView struct {
+	Job     Job
+	From    string
+	Header  string   // the doubtful one, or empty
+	Problem string   // why the rows cannot be joined, or empty
+	Files   []string // to choose from
 }
 
 func (p *Page) sendRows(r *resultsRequest) error {
+	o := browse.RowsOptions{From: strings.TrimSpace(r.URL.Query().Get("from")), TrustHeader: r.URL.Query().Get("header") == "yes"}
 	err := p.sendExport(r, "-rows.csv", func(ctx context.Context, id jobs.JobID, to browse.Destination) error {
-		return p.o.Grid.Results.Rows(ctx, id, r.URL.Query().Get("header") == "yes", to)
+		return p.o.Grid.Results.Rows(ctx, id, o, to)
 	})
-	if doubt := (browse.DoubtfulHeaderError{}); errors.As(err, &doubt) {
-		p.renderResults(r, "header", "Is this a header?", headerView{r.job, shorten(doubt.Header)})
-		return nil
+	v := rowsView{Job: r.job, From: o.From}
+	if doubt, ok := errors.AsType[browse.DoubtfulHeaderError](err); ok {
+		v.Header = shorten(doubt.Header)
+		p.renderResults(r, http.StatusOK, "rows", "Is this a header?", v)
+	} else if refusal, ok := errors.AsType[browse.RowsError](err); ok {
+		v.Problem, v.Files = sentence(refusal), refusal.Files[:min(len(refusal.Files), filesPerPage)]
+		p.renderResults(r, http.StatusBadRequest, "rows", "Choose the rows to join", v)
+	} else {
+		return err
 	}
-	return err
+	return nil
 }
 
 // sendPreview sends the image that the list of units shows for a unit.

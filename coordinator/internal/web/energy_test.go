@@ -26,15 +26,15 @@ func TestEnergyIncludesAwakeTime(t *testing.T) {
 			}
 		})
 		s, o := logIn(t, p, submitter()), logIn(t, p, operator())
-		s.sees("/harvest", []string{"<dd>100 CPU-hours</dd>", "<dd>100 %</dd>", "<dd>25 PC-hours</dd>", "<dd>2.00 kWh</dd>"})
+		s.sees("/harvest", []string{"<dd>100.00 CPU-hours</dd>", "<dd>100.0 %</dd>", "<dd>25.00 PC-hours</dd>", "<dd>2.00 kWh</dd>"})
 		s.sees("/", []string{"<dd>98.00 <span"})
-		o.sees("/harvest", []string{"<dd>100 CPU-hours</dd>", "<dd>75 PC-hours</dd>", "<dd>4.00 kWh</dd>", "Saved about 96 EUR"})
+		o.sees("/harvest", []string{"<dd>100.00 CPU-hours</dd>", "<dd>75.00 PC-hours</dd>", "<dd>4.00 kWh</dd>", "Saved 96.00 EUR"})
 		o.sees("/", []string{"<dd>96.00 <span"})
 
 		hour.Spend = ledger.Spend{}
 		time.Sleep(2 * harvestLife)
 		s.sees("/harvest", []string{"Nothing of yours"}, "awake")
-		o.sees("/harvest", []string{"kept PCs awake for 50 PC-hours, which used 2.00 kWh"})
-		o.sees("/", []string{"<dd>−2.00 <span"})
+		o.sees("/harvest", []string{"kept PCs awake for 50.00 PC-hours, which used 2.00 kWh"})
+		o.sees("/", []string{"<dd>-2.00 <span"})
 	})
 }

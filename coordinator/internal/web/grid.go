@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/costs"
+	"idlegrid/coordinator/internal/submitter/gridclient/progress"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -49,15 +50,15 @@ type Grid struct {
 	Downloaded func(by jobs.KeyID, job Job)
 }
 
-// The states of a job.
+// The states of a job are those of gridctl.
 const (
-	Running    = "running"
-	Held       = "held"       // units are open, and none starts until the job is released
-	Done       = "done"       // every unit is accepted
-	Incomplete = "incomplete" // nothing is open, and not every unit is accepted
-	Sealed     = "sealed"
-	Cancelled  = "cancelled"
-	Unknown    = "unknown" // not all shards have a steward that answered yet
+	Running    = progress.StateRunning
+	Held       = progress.StateHeld
+	Done       = progress.StateDone
+	Incomplete = progress.StateIncomplete
+	Sealed     = progress.StateSealed
+	Cancelled  = progress.StateCancelled
+	Unknown    = progress.StateUnknown
 )
 
 // States are all of them, in the order in which people look for them.
@@ -70,7 +71,8 @@ type Job struct {
 	Submitter jobs.KeyID
 	Owner     string // of the submitter, a person or department; may be empty
 	State     string // one of the states above
-	Units     uint64
+	Units     uint64 // like the counts below, without Reused
+	Reused    uint64 // units whose results the submitter already had
 	Open      uint64
 	Accepted  uint64
 	Failed    uint64
@@ -107,6 +109,8 @@ type Details struct {
 	Shards   []Shard          // the first few
 	Whole    Job              // the original of a retry, or else the job itself
 	Failures []browse.Failure // the first few of Whole
+	Retry    string           // the command that reruns the failed units of Whole; empty if it is not known
+	OnHold   bool             // a person has put Whole on hold, even if no unit is open
 	Timing   []timing.Notice  // about the long and restarted units of Whole
 	Reasons  []why.Reason     // why agents do not run it, unless it is held or over
 	Offline  why.Offline      // PCs that could run it

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"sync"
@@ -15,10 +14,6 @@ import (
 )
 
 const (
-	// harvestDays is how many days are shown at most, today among them.
-	harvestDays = 28
-	// idleWindow is the period of the harvested share. Grafana and, by default, gridctl savings use the same.
-	idleWindow = 30 * 24 * time.Hour
 	// sharesShown is how many submitters have a line of their own.
 	sharesShown = 20
 	// heatLevels is how many colours there are for an hour in which something was harvested.
@@ -56,22 +51,27 @@ func (s *harvests) get(l *login, now time.Time, read func() (*harvestView, error
 	return v, err
 }
 
-// harvestView is what was harvested on some days. To a submitter it is their own, and nothing is offered.
+// harvestView is what was harvested in accounts.DefaultPeriod. To a submitter it is their own, and nothing is offered.
 type harvestView struct {
 	Everyone bool
-	Zone     string // of the days and hours
-	Saved    string // against the first of the operator's prices; empty: there is none, or nothing was saved
-	KWh      string // the energy of the period
-	// HarvestedShare is the share of the idle time in idleWindow. It is empty for submitters.
+	Zone     string  // of the days and hours
+	Saved    *saving // nil if no price is configured
+	KWh      string  // the energy of the period
+	// HarvestedShare is the share of the idle time. It is empty for submitters.
 	HarvestedShare string
 	period
-	Month   period // the part of this calendar month that was read
 	Bars    []bar
 	BarUnit string
 	Uses    []useRow
 	Days    []harvestDay // from today back to the first day with accounts
 	Most    uint64       // of all hours
 	Shares  []shareRow   // who has most first, the others last
+}
+
+// saving is the money that was saved against the first of the operator's prices, after the energy.
+type saving struct {
+	Amount, Currency string
+	Against          costs.Price
 }
 
 // period is what was spent and offered in some time. It is in microseconds.
@@ -92,9 +92,9 @@ type harvestDay struct {
 
 // heat is an hour of a day.
 type heat struct {
-	Useful uint64
-	Level  int  // from 0, for nothing, to heatLevels
-	Ahead  bool // it has not begun
+	Useful  uint64
+	Level   int  // from 0, for nothing, to heatLevels
+	Outside bool // it is before the period, or has not begun
 }
 
 // useRow is what became of some CPU time.
@@ -123,19 +123,22 @@ type shareRow struct {
 	Of uint64 // all that was spent
 }
 
-// readHarvest returns the viewer's harvest of so many days, through a cache.
-func (p *Page) readHarvest(cache *harvests, l *login, days int) (*harvestView, error) {
+// readHarvest returns the viewer's harvest, through a cache.
+func (p *Page) readHarvest(l *login) (*harvestView, error) {
 	now := time.Now()
-	return cache.get(l, now, func() (*harvestView, error) {
-		h, err := p.o.Grid.Harvest(dayOf(now, days-1), now, func(by jobs.KeyID, _ string) bool { return l.may(by) })
+	since := now.Add(-accounts.DefaultPeriod)
+	return p.harvests.get(l, now, func() (*harvestView, error) {
+		h, err := p.o.Grid.Harvest(since, now, func(by jobs.KeyID, _ string) bool { return l.may(by) })
 		if err != nil {
 			return nil, err
 		}
-		v := harvestOf(h, now, l.operator())
-		v.KWh = amount(p.o.Grid.Costs.Bill(v.Spend).KWh)
+		v, prices := harvestOf(h, now, l.operator()), p.o.Grid.Costs
+		bill := prices.Bill(v.Spend)
+		if v.KWh = amount(bill.KWh); len(prices.Prices) > 0 {
+			v.Saved = &saving{amount(bill.Saved(0)), prices.Currency, prices.Prices[0]}
+		}
 		if l.operator() {
-			v.Saved = savedBy(p.o.Grid.Costs, v.Spend)
-			idle, err := p.o.Grid.IdleTime(now.Add(-idleWindow), now)
+			idle, err := p.o.Grid.IdleTime(since, now)
 			if err != nil {
 				return nil, err
 			}
@@ -154,7 +157,7 @@ func dayOf(now time.Time, ago int) time.Time {
 // daysShown counts the days from the first accounted hour until today.
 func daysShown(hours []accounts.Hour, now time.Time) int {
 	n := 1
-	for n < harvestDays && len(hours) > 0 && hours[0].Begin.Before(dayOf(now, n-1)) {
+	for len(hours) > 0 && hours[0].Begin.Before(dayOf(now, n-1)) {
 		n++
 	}
 	return n
@@ -174,7 +177,8 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 		d.Begin = dayOf(now, ago).Add(12 * time.Hour) // in some zones midnight is left out once a year, and is the day before
 		days[d.Begin.Format(time.DateOnly)] = d
 		for hour := range d.Hours {
-			d.Hours[hour].Ahead = ago == 0 && hour > now.Hour()
+			begin := time.Date(d.Begin.Year(), d.Begin.Month(), d.Begin.Day(), hour, 0, 0, 0, now.Location())
+			d.Hours[hour].Outside = ago == 0 && hour > now.Hour() || now.Sub(begin) > accounts.DefaultPeriod
 		}
 	}
 	for _, hour := range h.Hours {
@@ -182,9 +186,6 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 			hour.Awake += hour.PoolAwake
 		}
 		begin := hour.Begin.In(now.Location())
-		if begin.Month() == now.Month() {
-			v.Month.Add(hour.Spend)
-		}
 		d := days[begin.Format(time.DateOnly)]
 		if d == nil {
 			continue // of another time
@@ -215,18 +216,6 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 	return v
 }
 
-// savedBy says what was saved against the first price, after the energy.
-func savedBy(s costs.Settings, spent ledger.Spend) string {
-	if len(s.Prices) == 0 {
-		return ""
-	}
-	saved, price := s.Bill(spent).Saved(0), s.Prices[0]
-	if saved < 0.5 {
-		return ""
-	}
-	return fmt.Sprintf("Saved about %s %s against %s, at its price of %s", number(uint64(math.Round(saved))), s.Currency, price.Name, price.Date)
-}
-
 // levelOf returns which colour an hour has, the most being that of the hour with most.
 func levelOf(us, most uint64) int {
 	return int(math.Ceil(heatLevels * float64(us) / float64(max(1, most))))
@@ -249,32 +238,4 @@ func sharesOf(by []accounts.Share) (rows []shareRow) {
 		}
 	}
 	return rows
-}
-
-// cpuHours is CPU time in hours, with two digits at least where there are any.
-func cpuHours(us uint64) string {
-	switch h := float64(us) / 3600e6; {
-	case us == 0:
-		return "0"
-	case h < 0.005:
-		return "<0.01"
-	case h < 0.995:
-		return fmt.Sprintf("%.2f", h)
-	case h < 9.95:
-		return fmt.Sprintf("%.1f", h)
-	default:
-		return number(uint64(math.Round(h)))
-	}
-}
-
-// percent is a part of a whole, never rounded up to it.
-func percent(part, whole uint64) string {
-	switch n := 100 * float64(part) / float64(max(1, whole)); {
-	case whole == 0:
-		return "–"
-	case part > 0 && n < 1:
-		return "<1 %"
-	default:
-		return number(uint64(n)) + " %"
-	}
 }

@@ -53,13 +53,13 @@ func TestHarvest(t *testing.T) {
 			}
 		})
 		logIn(t, p, submitter()).sees("/harvest", []string{
-			"<dd>10.00 CPU-hours</dd>", "76 %", "Your jobs", `title="Sat 1 Jan, 12:00: 10"`, `<td class="heat0"><span>0</span></td><td class="heat5" title`, "UTC.",
+			"<dd>10.00 CPU-hours</dd>", "76.9 %", "Your jobs", `title="Sat 1 Jan, 12:00: 10.00"`, `<td class="heat0"><span>0</span></td><td class="heat5" title`, "UTC.",
 			"lost <span", `value="7200000000" aria-label="lost`, `<th scope="row">Sat 1<span`,
-		}, "Offered", "offered", "By submitter", "alert(1)", "core-hours", "30.00 CPU-hours", "Fri 31", "EUR", "idle time")
+		}, "Offered", "offered", "By submitter", "<script>alert", "-01</th>", "core-hours", "30.00 CPU-hours", "Fri 31", "idle time")
 		o := logIn(t, p, operator())
 		text := o.sees("/harvest", []string{
-			"<dd>30.00 CPU-hours</dd>", "<dd>300 core-hours</dd>", "13 %", "By submitter", "&lt;script&gt;alert(1)&lt;/script&gt;", "33 %", "Utilisation", ">300</td>", "<p>Saved about 30 EUR against &lt;script&gt;",
-			"of 2026-11-01; <code>gridctl savings", "Share of idle time harvested, 30 days: <strong>12.5 %</strong>",
+			"<dd>30.00 CPU-hours</dd>", "<dd>300.00 core-hours</dd>", "13.0 %", "By submitter", "&lt;script&gt;alert(1)&lt;/script&gt;", "33.3 %", "Utilisation", ">300.00</td>", "<p>Saved 29.61 EUR against &lt;script&gt;",
+			"of 2026-11-01; <code>gridctl savings", "Share of idle time harvested: <strong>12.5 %</strong>",
 		}, "<script>alert", "of yours")
 		if n := strings.Count(text, `<td class="heat`); n != 13 || strings.Count(text, "<td></td>") != 11 {
 			t.Errorf("%d hours are shown", n)
@@ -90,11 +90,11 @@ func TestHarvest(t *testing.T) {
 func TestNoHarvest(t *testing.T) {
 	f := &fakeGrid{}
 	p := newPage(t, f, nil)
-	logIn(t, p, submitter()).sees("/harvest", []string{"Nothing of yours was harvested in these four weeks.", "gridctl submit job.yaml"}, "<table")
-	logIn(t, p, operator()).sees("/harvest", []string{"Nothing was harvested in these four weeks."}, "<table", "Agents offered")
+	logIn(t, p, submitter()).sees("/harvest", []string{"Nothing of yours was harvested in these 30 days.", "gridctl submit job.yaml"}, "<table")
+	logIn(t, p, operator()).sees("/harvest", []string{"Nothing was harvested in these 30 days."}, "<table", "Agents offered", "gridctl submit")
 	f.spenders = []jobs.KeyID{bob}
 	clear(p.harvests.by)
-	logIn(t, p, submitter()).sees("/harvest", []string{"Nothing of yours was harvested in these four weeks."}, "<table", "offered")
+	logIn(t, p, submitter()).sees("/harvest", []string{"Nothing of yours was harvested in these 30 days."}, "<table", "offered")
 	clear(p.harvests.by)
 	v := harvestOf(accounts.Harvest{Hours: []accounts.Hour{{Begin: time.Now(), CoreMic: hourMic}}}, time.Now(), true)
 	if v.Offered != hourMic || v.Total() != 0 {
@@ -137,7 +137,7 @@ func TestHarvestByTheClockOnTheWall(t *testing.T) {
 		var got []string
 		for _, d := range v.Days {
 			for hour, cell := range d.Hours {
-				if cell.Useful > 0 && d.Useful() == cell.Useful && cell.Level == heatLevels && !cell.Ahead {
+				if cell.Useful > 0 && d.Useful() == cell.Useful && cell.Level == heatLevels && !cell.Outside {
 					got = append(got, fmt.Sprintf("%s %d", d.Begin.Format("2 Jan"), hour))
 				}
 			}
@@ -175,41 +175,6 @@ func TestLevels(t *testing.T) {
 	}
 	if got := levelOf(1, 1); got != heatLevels {
 		t.Errorf("the only one has level %d", got)
-	}
-}
-
-func TestHarvestInWords(t *testing.T) {
-	for us, want := range map[uint64]string{
-		0: "0", 1: "<0.01", 17e6: "<0.01", 19e6: "0.01", 3564e6: "0.99", 3590e6: "1.0", hourMic: "1.0", 9.9 * hourMic: "9.9", 9.96 * hourMic: "10", 12345.6 * hourMic: "12\u202f346",
-	} {
-		if got := cpuHours(us); got != want {
-			t.Errorf("%d µs are %q, expected %q", us, got, want)
-		}
-	}
-	for _, c := range []struct {
-		part, whole uint64
-		want        string
-	}{{0, 0, "–"}, {0, 5, "0 %"}, {1, 1000, "<1 %"}, {999, 1000, "99 %"}, {5, 5, "100 %"}, {5, 4, "125 %"}, {5, 0, "–"}} {
-		if got := percent(c.part, c.whole); got != c.want {
-			t.Errorf("%d of %d is %q, expected %q", c.part, c.whole, got, c.want)
-		}
-	}
-}
-
-// TestSaved: nothing is said where nothing was saved, or no price is known.
-func TestSaved(t *testing.T) {
-	s := costs.Settings{WattsPerCore: 1000, PricePerKWh: 2, Currency: "EUR", Prices: []costs.Price{{Name: "a cloud", PerCoreHour: 1, Date: "2026-11-01"}}}
-	for _, c := range []struct {
-		perKWh float64
-		prices int
-		want   string
-	}{{0.2, 1, "Saved about 98 EUR against a cloud, at its price of 2026-11-01"}, {2, 1, ""}, {0.2, 0, ""}} {
-		s.PricePerKWh = c.perKWh
-		with := s
-		with.Prices = s.Prices[:c.prices]
-		if got := savedBy(with, spent(123, 2, 1)); got != c.want {
-			t.Errorf("%+v: %q", c, got)
-		}
 	}
 }
 

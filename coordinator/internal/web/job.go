@@ -16,7 +16,7 @@ const detailTimeout = 10 * time.Second
 // jobView is one job.
 type jobView struct {
 	*Details
-	progress
+	completion
 	For  string
 	Mine bool       // it is the reader's own
 	Rows [][]string // what it runs
@@ -34,22 +34,15 @@ func (p *Page) job(ctx context.Context, name string, l *login) (*jobView, error)
 		return nil, err
 	}
 	return &jobView{
-		Details: d, progress: progressOf(d.Job), For: program.OwnerOr(d.Owner, d.Submitter.String()), Mine: d.Submitter == l.who.ID,
+		Details: d, completion: completionOf(d.Job), For: program.OwnerOr(d.Owner, d.Submitter.String()), Mine: d.Submitter == l.who.ID,
 		Rows: terms.Rows(d.Manifest, d.Inputs),
 	}, nil
 }
 
-// Waiting reports whether the job has open units and makes no progress.
+// Waiting reports whether the job has open units and makes no progress. Unlike the list, it knows of agents that hold leases
+// but cannot run the job yet.
 func (v *jobView) Waiting() bool {
 	return v.State == Held || v.active() && why.Waiting(v.Reasons, v.Agents)
-}
-
-// ShownState is the job's state. Unlike the list, it knows of agents that hold leases but cannot run the job yet.
-func (v *jobView) ShownState() string {
-	if v.State == Running && v.Waiting() {
-		return stateWaiting
-	}
-	return v.State
 }
 
 // Unleased explains why agents without an obstacle have not taken the job, if that is so.
@@ -63,18 +56,22 @@ func (v *jobView) Hindered() bool {
 // MoreShards is how many shards are not shown.
 func (v *jobView) MoreShards() int { return int(v.Manifest.Shards()) - len(v.Shards) }
 
-// Commands are what the submitter may want to type next.
-func (v *jobView) Commands() [][2]string {
-	id := v.ID.Short()
-	all := [][2]string{{"gridctl watch " + id, "follow it in a terminal"}}
-	if v.Whole.Accepted > 0 && v.Whole.State != Cancelled {
-		all = append(all, [2]string{"gridctl results " + id, "download the finished results"})
+// Commands are what the reader may type next. Operators may read and control every job, but only its submitter may retry it.
+func (v *jobView) Commands() (all [][2]string) {
+	id, whole := v.ID.Short(), &v.Whole
+	add := func(offered bool, command, effect string) {
+		if offered {
+			all = append(all, [2]string{command, effect})
+		}
 	}
-	if v.Whole.Failed > 0 {
-		all = append(all, [2]string{"gridctl logs " + id + " --failed", "show why units failed"}, [2]string{"gridctl retry " + id, "run the failed units again"})
-	}
-	if !v.over() {
-		all = append(all, [2]string{"gridctl cancel " + id, "cancel the job"})
-	}
+	readable, retriable := v.Mine || !v.Manifest.IsEncrypted(), v.Mine && whole.CanBeRetried()
+	add(true, "gridctl watch "+id, "follow it in a terminal")
+	add(readable && whole.Accepted > 0 && whole.State != Cancelled && (v.Mine || !whole.Subset), "gridctl results "+id, "download the finished results")
+	add(readable && whole.Failed > 0, "gridctl logs "+id+" --failed", "show why units failed")
+	add(retriable && (whole.State == Held || v.OnHold), "gridctl release "+whole.ID.Short(), "end the hold, before a retry")
+	add(retriable && v.Retry != "", v.Retry+" --wait",
+		"run the failed units again. On the PC that submitted the job, it also updates the table and the files of that command")
+	add(retriable && v.Retry == "", "gridctl results "+id+" --wait", "print the command that runs the failed units again")
+	add(!v.over(), "gridctl cancel "+id, "cancel the job")
 	return all
 }

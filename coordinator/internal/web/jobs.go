@@ -74,13 +74,15 @@ type stateLink struct {
 // jobRow is a job in words.
 type jobRow struct {
 	Job
-	progress
+	completion
 	For string // whom
 }
 
-// progress is how far a job is, in numbers for a bar and in words.
-type progress struct {
+// completion is how far a job is, in numbers for a bar and in words.
+type completion struct {
 	Known bool // how many units are done
+	// AllUnits and AllAccepted include the reused units, as gridctl does on the submitter's PC.
+	AllUnits, AllAccepted uint64
 	// AcceptedShare and FailedShare are percentages of the units. FailedShare is empty if no unit has failed.
 	AcceptedShare, FailedShare string
 	Bar                        barWidths
@@ -105,28 +107,21 @@ func barOf(accepted, failed, units uint64) (s barWidths) {
 	return s
 }
 
-// stateWaiting is shown in place of Running while no agent works on a job. It is no state of its own in filters.
-const stateWaiting = "waiting"
-
-// ShownState is the job's state, as far as the list knows it.
-func (r jobRow) ShownState() string {
-	if r.State == Running && r.Agents == 0 {
-		return stateWaiting
-	}
-	return r.State
-}
+// Waiting reports whether no agent works on a running job.
+func (r jobRow) Waiting() bool { return r.State == Running && r.Agents == 0 }
 
 func rowOf(j Job) jobRow {
-	return jobRow{Job: j, progress: progressOf(j), For: program.OwnerOr(j.Owner, j.Submitter.String())}
+	return jobRow{Job: j, completion: completionOf(j), For: program.OwnerOr(j.Owner, j.Submitter.String())}
 }
 
-func progressOf(j Job) progress {
+func completionOf(j Job) completion {
 	asked := j.State != Sealed || j.Accepted == j.Units // only a complete job is sealed
-	p := progress{Known: j.State != Unknown && j.State != Cancelled && asked}
+	p := completion{Known: j.State != Unknown && j.State != Cancelled && asked}
+	p.AllUnits, p.AllAccepted = j.Units+j.Reused, j.Accepted+j.Reused
 	if p.Known && j.Units > 0 {
-		p.AcceptedShare, p.Bar = percent(j.Accepted, j.Units), barOf(j.Accepted, j.Failed, j.Units)
+		p.AcceptedShare, p.Bar = percentOfUnits(p.AllAccepted, p.AllUnits), barOf(p.AllAccepted, j.Failed, p.AllUnits)
 		if j.Failed > 0 {
-			p.FailedShare = percent(j.Failed, j.Units)
+			p.FailedShare = percentOfUnits(j.Failed, p.AllUnits)
 		}
 	}
 	if j.State == Running {

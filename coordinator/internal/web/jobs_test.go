@@ -11,6 +11,8 @@ import (
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 )
 
 // TestJobs: a submitter sees their own, an operator all, those first that are not over; and no name is believed to be
@@ -24,10 +26,10 @@ func TestJobs(t *testing.T) {
 	if strings.Index(text, "alert(1)") > strings.Index(text, "finished") {
 		t.Error("a job that is done stands above one that runs")
 	}
-	a.sees("/jobs?q=FINISH", []string{"finished"}, "alert")
+	a.sees("/jobs?q=FINISH", []string{"finished"}, "alert(1)")
 	a.sees("/jobs?q=bobs", []string{"No job matches."}, "o-bobs")
 	a.sees("/jobs?q=0202", []string{"alert"}, "finished")
-	a.sees("/jobs?state=done", []string{"finished"}, "alert")
+	a.sees("/jobs?state=done", []string{"finished"}, "alert(1)")
 	a.sees("/jobs?state="+hostileQuery, []string{"finished"}, "<script>alert")
 	a.sees("/jobs?q="+hostileQuery, nil, "<script>alert")
 	a.sees("/jobs?page=-1", []string{"finished"})
@@ -86,16 +88,16 @@ func TestJobThatCannotBeShown(t *testing.T) {
 
 // TestSealedBeforeAnybodyWasAsked: a job that was sealed is complete, and no bar says that nothing of it was done.
 func TestSealedBeforeAnybodyWasAsked(t *testing.T) {
-	if p := progressOf(Job{State: Sealed, Units: 5}); p.Known {
+	if p := completionOf(Job{State: Sealed, Units: 5}); p.Known {
 		t.Errorf("shown with %s", p.AcceptedShare)
 	}
-	if p := progressOf(Job{State: Sealed, Units: 5, Accepted: 5}); !p.Known || p.AcceptedShare != "100 %" {
+	if p := completionOf(Job{State: Sealed, Units: 5, Accepted: 5}); !p.Known || p.AcceptedShare != "100 %" {
 		t.Errorf("got %+v", p)
 	}
 }
 
 func TestJobThatFailsOrWaitsDoesNotLookWell(t *testing.T) {
-	const failing, waiting = "% failed", `<span class="state waiting">waiting</span>`
+	const failing, waiting = "% failed", `<span class="state waiting">(waiting)</span>`
 	for name, c := range map[string]struct {
 		change    func(*Job)
 		sees, not []string
@@ -118,13 +120,13 @@ func TestJobThatFailsOrWaitsDoesNotLookWell(t *testing.T) {
 }
 
 func TestProgressSeparatesFailures(t *testing.T) {
-	for want, j := range map[progress]Job{
-		{Known: true, AcceptedShare: "75 %", FailedShare: "25 %", Bar: barWidths{750, 250}}: {Units: 4, Accepted: 3, Failed: 1},
-		{Known: true, AcceptedShare: "99 %", FailedShare: "<1 %", Bar: barWidths{985, 15}}:  {Units: 1e6, Accepted: 1e6 - 1, Failed: 1},
-		{Known: true, AcceptedShare: "0 %", FailedShare: "100 %", Bar: barWidths{0, 1000}}:  {Units: 4, Failed: 4},
+	for want, j := range map[completion]Job{
+		{Known: true, AllUnits: 4, AllAccepted: 3, AcceptedShare: "75 %", FailedShare: "25 %", Bar: barWidths{750, 250}}:        {Units: 2, Reused: 2, Accepted: 1, Failed: 1},
+		{Known: true, AllUnits: 1e6, AllAccepted: 1e6 - 1, AcceptedShare: "99 %", FailedShare: "<1 %", Bar: barWidths{985, 15}}: {Units: 1e6, Accepted: 1e6 - 1, Failed: 1},
+		{Known: true, AllUnits: 4, AcceptedShare: "0 %", FailedShare: "100 %", Bar: barWidths{0, 1000}}:                         {Units: 4, Failed: 4},
 	} {
-		if j.State = Incomplete; progressOf(j) != want {
-			t.Errorf("got %+v, want %+v", progressOf(j), want)
+		if j.State = Incomplete; completionOf(j) != want {
+			t.Errorf("got %+v, want %+v", completionOf(j), want)
 		}
 	}
 }
@@ -164,4 +166,50 @@ func TestJobsPageSaysWhenEndedJobsAreLeftOut(t *testing.T) {
 	p := newPage(t, grid, nil)
 	logIn(t, p, operator()).sees("/jobs", []string{notice})
 	logIn(t, p, submitter()).sees("/jobs", nil, notice)
+}
+
+func TestJobPageOffersOnlyCommandsThatTheReaderMayRun(t *testing.T) {
+	const retry = "gridctl retry 020202000000 --memory 2MiB"
+	for name, c := range map[string]struct {
+		change         func(*Details)
+		owner, another string
+	}{
+		"running":    {func(d *Details) { d.State = Running }, "watch results logs cancel", "watch results logs cancel"},
+		"incomplete": {func(*Details) {}, "watch results logs retry", "watch results logs"},
+		"held":       {func(d *Details) { d.State = Held }, "watch results logs release retry cancel", "watch results logs cancel"},
+		"stranded":   {func(d *Details) { d.State, d.Stranded = Held, true }, "watch results logs cancel", "watch results logs cancel"},
+		"cancelled":  {func(d *Details) { d.State = Cancelled }, "watch logs", "watch logs"},
+		"reusing":    {func(d *Details) { d.Subset = true }, "watch results logs retry", "watch logs"},
+		"confidential": {
+			func(d *Details) { d.Manifest.Group, d.Retry = &manifest.Group{SubmitterKey: []byte{1}}, "" }, "watch results logs results", "watch",
+		},
+	} {
+		for mine, want := range map[bool]string{true: c.owner, false: c.another} {
+			d := some().details
+			d.State, d.Retry = Incomplete, retry
+			c.change(d)
+			d.Whole = d.Job
+			var verbs []string
+			for _, command := range (&jobView{Details: d, Mine: mine}).Commands() {
+				if verbs = append(verbs, strings.Fields(command[0])[1]); verbs[len(verbs)-1] == "retry" && command[0] != retry+" --wait" {
+					t.Errorf("%s: the retry is %q", name, command[0])
+				}
+			}
+			if got := strings.Join(verbs, " "); got != want {
+				t.Errorf("%s, own job %v: got %q, want %q", name, mine, got, want)
+			}
+		}
+	}
+}
+
+func TestJobPageShowsFailuresInPlainWords(t *testing.T) {
+	f := some()
+	f.details.Failures = []browse.Failure{{Cause: ledger.StoppedFailure(), Stderr: "\x1b[1;31mError\x1b[0m: no data"}}
+	logIn(t, newPage(t, f, nil), submitter()).sees("/jobs/020202",
+		[]string{"<p>stopped with gridctl cancel</p>", ">Error: no data<", `/units?state=failed">List all 10 failed units`}, "\x1b")
+}
+
+func TestListCountsReusedUnits(t *testing.T) {
+	f := &fakeGrid{jobs: []Job{{Submitter: alice, State: Done, Units: 1, Accepted: 1, Reused: 2}}}
+	logIn(t, newPage(t, f, nil), submitter()).sees("/jobs", []string{`>3<span class="soft"> of </span>3<`})
 }

@@ -27,9 +27,6 @@ const (
 	maxTickets  = 256
 	maxSessions = 1024
 	maxEach     = 8
-	// maxStreams bounds the pages that are live, and maxLive those of one browser.
-	maxStreams = 128
-	maxLive    = 12
 )
 
 // login is a link that nobody has used yet, or a browser that was let in.
@@ -37,11 +34,10 @@ type login struct {
 	who  identity.Caller
 	name string     // of who, for people
 	job  jobs.JobID // to begin with; zero: the list
-	form string     // the word in every form
 	made time.Time
 	ends time.Time
 
-	live int // streams; guarded by logins.mu
+	inspected sync.Map // the last *inspection of each machine, by its ID as text
 }
 
 func (l *login) operator() bool { return l.who.Role == peer.Operator }
@@ -54,7 +50,6 @@ type logins struct {
 	mu       sync.Mutex // guards everything below
 	tickets  map[[sha256.Size]byte]*login
 	sessions map[[sha256.Size]byte]*login
-	streams  int
 }
 
 func newLogins() logins {
@@ -107,13 +102,13 @@ func (s *logins) redeem(ticket string, now time.Time) (secret string, l *login, 
 	if t == nil || now.After(t.ends) {
 		return "", nil, jobs.Errorf(jobs.Denied, "this link was used already, or is older than five minutes")
 	}
-	l = &login{who: t.who, name: t.name, job: t.job, form: rand.Text(), made: now, ends: now.Add(sessionLife)}
+	l = &login{who: t.who, name: t.name, job: t.job, made: now, ends: now.Add(sessionLife)}
 	l.ends = when.Earlier(l.who.NotAfter, l.ends)
 	secret, err = put(s.sessions, maxSessions, l, now)
 	return secret, l, err
 }
 
-// session returns who web UI login as, or nil.
+// session returns the login that a cookie's secret belongs to, or nil.
 func (s *logins) session(secret string, now time.Time) *login {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,27 +122,6 @@ func (s *logins) leave(secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.sessions, keyOf(secret))
-}
-
-// enter counts a stream; there may be no room for it.
-func (s *logins) enter(l *login) (leave func(), ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.streams >= maxStreams || l.live >= maxLive {
-		return nil, false
-	}
-	s.streams, l.live = s.streams+1, l.live+1
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.streams, l.live = s.streams-1, l.live-1
-	}, true
-}
-
-func (s *logins) followed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.streams > 0
 }
 
 // nameOf is how people know a caller.
@@ -224,14 +198,15 @@ func (p *Page) setCookie(w http.ResponseWriter, value string, ends time.Time) {
 	})
 }
 
-// enter turns a link into a cookie, so that the secret stays in no address.
+// enter turns a link into a cookie, so that the secret stays in no address. The new login replaces the browser's earlier one.
 func (p *Page) enter(w http.ResponseWriter, r *http.Request) {
 	secret, l, err := p.logins.redeem(r.URL.Query().Get("ticket"), time.Now())
 	if err != nil {
 		p.o.Audit(audit.Event{Kind: audit.Refused, Address: addressOf(r), Call: "web login", Reason: err.Error()})
-		p.refuse(w, http.StatusForbidden, sentence(err)+" "+closed)
+		p.refuse(w, p.in(r), sentence(err))
 		return
 	}
+	p.logins.leave(p.cookieOf(r))
 	p.setCookie(w, secret, l.ends)
 	p.log.Info("web UI login", "as", l.who.ID, "role", l.who.Role)
 	p.o.Audit(audit.Event{Kind: audit.Login, By: audit.PartyOf(l.who), Address: addressOf(r)})
@@ -248,24 +223,26 @@ func addressOf(r *http.Request) string {
 	return host
 }
 
+// cookieOf returns the secret that a browser has sent, or "".
+func (p *Page) cookieOf(r *http.Request) string {
+	if c, err := r.Cookie(p.cookieName()); err == nil {
+		return c.Value
+	}
+	return ""
+}
+
 // in returns who a request comes from, or nil.
 func (p *Page) in(r *http.Request) *login {
-	c, err := r.Cookie(p.cookieName())
-	if err != nil {
-		return nil
-	}
-	l := p.logins.session(c.Value, time.Now())
+	l := p.logins.session(p.cookieOf(r), time.Now())
 	if l != nil && p.o.Grid.Revoked(l.who.ID) {
 		return nil
 	}
 	return l
 }
 
-// leave ends a browser's session.
-func (p *Page) leave(w http.ResponseWriter, r *http.Request, _ *login) {
-	if c, err := r.Cookie(p.cookieName()); err == nil {
-		p.logins.leave(c.Value)
-	}
+// leave ends the browser's login, whichever tab asks for it.
+func (p *Page) leave(w http.ResponseWriter, r *http.Request) {
+	p.logins.leave(p.cookieOf(r))
 	p.setCookie(w, "", time.Unix(1, 0))
-	p.refuse(w, http.StatusOK, "You are logged out. "+closed)
+	http.Redirect(w, r, "/", http.StatusSeeOther)
 }

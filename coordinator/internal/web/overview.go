@@ -2,8 +2,6 @@ package web
 
 import (
 	"fmt"
-	"math"
-	"strconv"
 	"time"
 
 	"idlegrid/agent/program"
@@ -11,17 +9,12 @@ import (
 	"idlegrid/coordinator/internal/why"
 )
 
-const (
-	// overviewRows bounds the jobs and the problems that the overview lists.
-	overviewRows = 8
-	// monthDays is the length of the longest month.
-	monthDays = 31
-)
+// overviewRows bounds the jobs and the problems that the overview lists.
+const overviewRows = 8
 
 // overviewView is the first page. Jobs, CPU time and money are the viewer's own, or everyone's for an operator.
 type overviewView struct {
 	Harvest                       *harvestView
-	Saved, Currency, Against      string // this month; Saved is empty if no price is configured
 	Pool                          group
 	WorkingMachines, WorkingCores int
 	Rows                          []jobRow // unfinished jobs
@@ -38,15 +31,12 @@ type problem struct {
 }
 
 func (p *Page) overview(l *login) (*overviewView, error) {
-	h, err := p.readHarvest(&p.overviews, l, monthDays)
+	h, err := p.readHarvest(l)
 	if err != nil {
 		return nil, err
 	}
 	grid := p.o.Grid
 	v := &overviewView{Harvest: h, Everyone: l.operator()}
-	if c := grid.Costs; len(c.Prices) > 0 {
-		v.Saved, v.Currency, v.Against = money(c.Bill(h.Month.Spend).Saved(0)), c.Currency, c.Prices[0].Name
-	}
 	v.Pool, _, _ = groupsOf(grid.Members())
 	v.WorkingMachines, v.WorkingCores = grid.Working()
 	if l.operator() {
@@ -108,37 +98,7 @@ func (j *Job) stalled() bool {
 	return j.active() && j.Agents == 0 && time.Since(j.Created) > time.Minute
 }
 
-// money formats an amount of a currency with at most two decimals.
-func money(n float64) string {
-	const cent = 0.01
-	switch {
-	case n == 0 || math.Abs(n) >= 1:
-		return amount(n)
-	case n <= -cent:
-		return "−" + money(-n)
-	case n < cent: // A loss of less than a cent is also a saving of less than a cent.
-		return "less than 0.01"
-	}
-	return strconv.FormatFloat(n, 'f', 2, 64)
-}
-
-// amount formats a quantity with at least two significant digits, so that a grid's first job does not round to zero.
-func amount(n float64) string {
-	switch {
-	case n < 0:
-		return "−" + amount(-n)
-	case n == 0:
-		return "0"
-	case n >= 99.995:
-		return number(uint64(math.Round(n)))
-	}
-	return strconv.FormatFloat(n, 'f', max(2, 1-int(math.Floor(math.Log10(n)))), 64)
-}
-
-// Harvested returns the useful CPU-hours.
-func (p period) Harvested() string { return amount(costs.Hours(p.Useful())) }
-
-// Caption explains Harvested, in smaller units if it is less than an hour.
+// Caption explains the useful CPU-hours, in smaller units if it is less than an hour.
 func (p period) Caption() string {
 	if hours := costs.Hours(p.Useful()); hours > 0 && hours < 1 {
 		return fmt.Sprint(cpu(time.Duration(p.Useful())*time.Microsecond), " of accepted results")

@@ -22,11 +22,11 @@ func TestOverview(t *testing.T) {
 			o.Grid.Costs = costs.Settings{WattsPerCore: 100, PricePerKWh: 1, Currency: "EUR", Prices: []costs.Price{{Name: hostile, PerCoreHour: 1}}}
 		})
 		logIn(t, p, operator()).sees("/", []string{
-			"today</dt><dd>20.00<", "CPU-hours this month</dt><dd>7\u202f220<", "Saved this month</dt><dd>6\u202f281 ",
+			"today</dt><dd>20.00<", "CPU-hours, 30 days</dt><dd>7\u202f200.00<", "Saved, 30 days</dt><dd>6\u202f264.00 ",
 			"Machines working</dt><dd>3<", "Cores working</dt><dd>16<", "the disk is full", "has 10 failed units", "bobs</a> is waiting", "data-offered",
 		}, "<script>alert", "finished")
 		logIn(t, p, submitter()).sees("/", []string{
-			"today</dt><dd>10.00<", "CPU-hours this month</dt><dd>20.00<", "<dd>17.40 ", "has 10 failed units",
+			"today</dt><dd>10.00<", "CPU-hours, 30 days</dt><dd>20.00<", "<dd>17.40 ", "has 10 failed units",
 		}, "<script>alert", "bobs", "the disk is full", "data-offered")
 	})
 }
@@ -38,7 +38,7 @@ func TestOverviewShowsProblemsAsText(t *testing.T) {
 }
 
 func TestOverviewOfANewGrid(t *testing.T) {
-	logIn(t, newPage(t, &fakeGrid{}, nil), submitter()).sees("/", []string{"today</dt><dd>0<", "has no prices", "No job of yours is running", "None."}, "data-used")
+	logIn(t, newPage(t, &fakeGrid{}, nil), submitter()).sees("/", []string{"today</dt><dd>0.00<", "has no prices", "No job of yours is running", "None."}, "data-used")
 }
 
 func TestChartStartsWithTheGrid(t *testing.T) {
@@ -52,14 +52,6 @@ func TestChartStartsWithTheGrid(t *testing.T) {
 		got := fmt.Sprintf("%d days, %d by %s from %s", len(v.Days), len(v.Bars), v.BarUnit, v.Bars[0].Name)
 		if got != want || v.Bars[0].Useful() != 3*hourMic {
 			t.Errorf("%s, starting with %d µs; expected %s", got, v.Bars[0].Useful(), want)
-		}
-	}
-}
-
-func TestSmallAmounts(t *testing.T) {
-	for n, want := range map[float64]string{0: "0", 47.05 / 3600: "0.013", 0.000517: "0.00052", 0.5: "0.50", -1.234: "−1.23", 1234.5: "1\u202f235"} {
-		if got := amount(n); got != want {
-			t.Errorf("%v is %q, expected %q", n, got, want)
 		}
 	}
 }
@@ -81,12 +73,4 @@ func TestJobPageExplainsWaiting(t *testing.T) {
 	b.sees(path, []string{"No agent is online"})
 	d.State, d.FailureLimit = Held, true
 	b.sees(path, []string{"held because too many units failed", "gridctl release"}, "No agent is online")
-}
-
-func TestMoney(t *testing.T) {
-	for n, want := range map[float64]string{0: "0", 0.00001: "less than 0.01", -0.001: "less than 0.01", 0.013: "0.01", -0.5: "−0.50", 12.345678: "12.35"} {
-		if got := money(n); got != want {
-			t.Errorf("%v is %q, expected %q", n, got, want)
-		}
-	}
 }

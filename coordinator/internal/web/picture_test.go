@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/officemodel"
 	"idlegrid/jobs"
@@ -33,7 +33,7 @@ func TestPictureOfTheOverview(t *testing.T) {
 	var html string
 	synctest.Test(t, func(t *testing.T) {
 		office := officemodel.Run(t, nil)
-		rows, err := office.Book.Rows(officemodel.Start, officemodel.End, func(jobs.KeyID, string) bool { return true })
+		rows, err := office.Book.Rows(time.Now().Add(-accounts.DefaultPeriod), time.Now(), func(jobs.KeyID, string) bool { return true })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestPictureOfTheOverview(t *testing.T) {
 			hours += costs.Hours(row.CPU[ledger.UsefulCPU])
 		}
 		page := newPage(t, &fakeGrid{}, func(o *Options) { showOffice(&o.Grid, office) })
-		html = logIn(t, page, caller(peer.Operator, olga, "IT")).sees("/", []string{"<dd>" + number(uint64(math.Round(hours))) + "</dd>"}, "No job")
+		html = logIn(t, page, caller(peer.Operator, olga, "IT")).sees("/", []string{"<dd>" + amount(hours) + "</dd>"}, "No job")
 	})
 	mux := http.NewServeMux()
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, html) })

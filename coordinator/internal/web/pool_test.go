@@ -4,15 +4,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
@@ -51,6 +52,11 @@ func TestGroups(t *testing.T) {
 		"one PC among servers": {
 			append(members("10.0.1.%d:1", peer.AlwaysOn, 9, 9), members("10.0.1.2%d:1", peer.Office, 1, 1)...), nil, "others of 1: not told",
 		},
+		"one PC beside larger subnets": {
+			slices.Concat(members("10.0.1.%d:1", peer.Office, 6, 2), members("10.0.2.%d:1", peer.Office, 7, 3), members("10.0.3.%d:1", peer.Office, 1, 1)),
+			[]string{"10.0.2.0/24: 3 of 7, 12 cores"},
+			"others of 2: 3 of 7, 12 cores",
+		},
 		"servers have no owners": {members("10.0.1.%d:1", peer.AlwaysOn, 2, 2), nil, "others of 1: 2 of 2, 8 cores"},
 		"many servers":           {members("10.0.1.%d:1", peer.AlwaysOn, 5, 3), []string{"10.0.1.0/24: 3 of 5, 12 cores"}, "<nil>"},
 		"no address":             {members("nowhere", peer.AlwaysOn, 5, 3), []string{"unknown: 3 of 5, 12 cores"}, "<nil>"},
@@ -74,7 +80,7 @@ func TestGroups(t *testing.T) {
 }
 
 func groupText(g group, of string) string {
-	if g.Few {
+	if g.Few() {
 		return g.Name + of + ": not told"
 	}
 	return fmt.Sprintf("%s%s: %d of %d, %d cores", g.Name, of, g.Offering, g.Agents, g.Cores)
@@ -92,13 +98,16 @@ func TestGroupsTellOfNobody(t *testing.T) {
 			})
 		}
 		all, groups, others := groupsOf(pool)
+		if others != nil && others.Few() != all.Few() {
+			t.Errorf("the total %+v reveals %+v", all, others)
+		}
 		if others != nil {
 			groups = append(groups, *others)
 		}
 		var sum group
 		for _, g := range groups {
 			owned := g.Office + g.Laptop
-			if owned > 0 && owned < groupOf && !g.Few || g.Name != "others" && g.Agents < groupOf {
+			if owned > 0 && owned < groupOf && !g.Few() || g.Name != "others" && g.Agents < groupOf {
 				t.Errorf("%+v is shown", g)
 			}
 			sum.add(g)
@@ -122,9 +131,9 @@ func TestPool(t *testing.T) {
 	f := poolGrid()
 	p := newPage(t, f, nil)
 	one := f.members[0]
-	logIn(t, p, submitter()).sees("/pool", []string{"10.0.1.0/24", "2 of 6", "others", "hidden: fewer"}, one.ID.Short(), "10.0.1.1", "10.0.9", "Machines</h2>", "/machines")
+	logIn(t, p, submitter()).sees("/pool", []string{"others", "3 of 7", "Cores offered</dt><dd>12<"}, one.ID.Short(), "10.0.1.1", "10.0.9", "Machines</h2>", "/machines")
 	o := logIn(t, p, operator())
-	o.sees("/pool", []string{"2 of 6", one.ID.Short(), "10.0.1.1:7745", "draining", "unreachable", "10.0.9.1:7745", "7 machines"}, "10.0.0.1:7745")
+	o.sees("/pool", []string{"3 of 7", one.ID.Short(), "10.0.1.1:7745", "draining", "unreachable", "10.0.9.1:7745", "7 machines"}, "10.0.0.1:7745")
 	o.sees("/pool?q=10.0.9", []string{"10.0.9.1:7745", "1 machine<"}, "10.0.1.1:7745")
 	o.sees("/pool?q=laptop", []string{"10.0.9.1:7745"}, "10.0.1.1:7745")
 	o.sees("/pool?q="+one.ID.String()[:10], []string{"10.0.1.1:7745"}, "10.0.9.1:7745")
@@ -146,13 +155,20 @@ func TestMachine(t *testing.T) {
 		Blobs: 12, BlobBytes: 3 << 20, Draining: hostile, Unreachable: hostile,
 	}
 	o := logIn(t, p, operator())
-	w := o.post("/machines", url.Values{"form": {o.form()}, "id": {id}})
-	if w.Code != http.StatusOK || fmt.Sprint(f.looked) != "["+f.members[0].ID.Short()+" operator olga, key "+olga.Short()+"]" {
-		t.Errorf("%d, looked %q", w.Code, f.looked)
+	path := "/machines/" + id
+	o.sees(path, []string{"operator olga looked", "10.0.1.1:7745"}, "Details as of")
+	if w := o.post(path, "same-origin"); w.Header().Get("Location") != path {
+		t.Errorf("the button leads to %q", w.Header().Get("Location"))
 	}
-	check(t, "the machine", w.Body.String(), []string{
-		"operator olga looked", "v1 &lt;script&gt;", "1 Dec 2026 12:00", "1m30s behind others", "12 blobs, 3 MiB", "Draining: &lt;script&gt;", "Unreachable: &lt;",
-	}, "<script>alert")
+	for range 2 { // A reload asks nothing.
+		o.sees(path, []string{
+			"v1 &lt;script&gt;", "1 Dec 2026 12:00", "1m30s behind others", "12 blobs, 3 MiB", "Draining: &lt;script&gt;", "Unreachable: &lt;",
+		}, "<script>alert")
+	}
+	if fmt.Sprint(f.looked) != "["+f.members[0].ID.Short()+" operator olga, key "+olga.Short()+"]" {
+		t.Errorf("looked %q", f.looked)
+	}
+	logIn(t, p, caller(peer.Operator, bob, "bob")).sees(path, nil, "Details as of") // The owner has not seen bob's name.
 
 	f.looked = nil
 	s := logIn(t, p, submitter())
@@ -160,22 +176,39 @@ func TestMachine(t *testing.T) {
 		got  int
 		want int
 	}{
-		"a submitter":     {s.post("/machines", url.Values{"form": {s.form()}, "id": {id}}).Code, http.StatusForbidden},
-		"no word":         {o.post("/machines", url.Values{"id": {id}}).Code, http.StatusForbidden},
-		"another's word":  {o.post("/machines", url.Values{"form": {s.form()}, "id": {id}}).Code, http.StatusForbidden},
-		"by GET":          {o.get("/machines?form=" + o.form() + "&id=" + id).Code, http.StatusNotFound},
-		"no machine":      {o.post("/machines", url.Values{"form": {o.form()}, "id": {strings.Repeat("00", 32)}}).Code, http.StatusNotFound},
-		"half an ID":      {o.post("/machines", url.Values{"form": {o.form()}, "id": {"00"}}).Code, http.StatusBadRequest},
-		"the coordinator": {o.post("/machines", url.Values{"form": {o.form()}, "id": {f.members[7].ID.String()}}).Code, http.StatusNotFound},
+		"a submitter":         {s.post(path, "same-origin").Code, http.StatusForbidden},
+		"a submitter, by GET": {s.get(path).Code, http.StatusForbidden},
+		"another site":        {o.post(path, "cross-site").Code, http.StatusForbidden},
+		"no machine":          {o.post("/machines/"+strings.Repeat("00", 32), "same-origin").Code, http.StatusNotFound},
+		"half an ID":          {o.post("/machines/00", "same-origin").Code, http.StatusBadRequest},
+		"the coordinator":     {o.post("/machines/"+f.members[7].ID.String(), "same-origin").Code, http.StatusNotFound},
 	} {
 		if c.got != c.want || len(f.looked) > 0 {
 			t.Errorf("%s: %d, expected %d; looked %q", what, c.got, c.want, f.looked)
 		}
 	}
-	f.fails = jobs.Errorf(jobs.Unavailable, "it is off")
-	if w := o.post("/machines", url.Values{"form": {o.form()}, "id": {id}}); w.Code != http.StatusServiceUnavailable {
-		t.Errorf("a machine that is off: %d", w.Code)
-	}
+	f.fails = jobs.Errorf(jobs.Unavailable, "no route")
+	o.post(path, "same-origin")
+	o.sees(path, []string{"The machine did not answer. No route."}, "12 blobs")
+}
+
+// With few owners, no page changes when one of them comes or goes.
+func TestPagesHideTheOfferOfFewPCs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, who := range []identity.Caller{submitter(), operator()} {
+			for _, path := range []string{"/", "/pool"} {
+				var texts [2]string
+				for offering := range texts {
+					f := &fakeGrid{members: append(members("10.0.1.%d:1", peer.AlwaysOn, 6, 6), members("10.0.2.%d:1", peer.Office, 1, offering)...)}
+					p := newPage(t, f, func(o *Options) { o.Grid.Working = func() (int, int) { return 6 + offering, 24 + 4*offering } })
+					texts[offering] = logIn(t, p, who).sees(path, []string{"fewer than five have owners"})
+				}
+				if texts[0] != texts[1] {
+					t.Errorf("%s shows the offer to the %s:\n%s\n%s", path, who.Role, texts[0], texts[1])
+				}
+			}
+		}
+	})
 }
 
 // inspect is what a fake grid says of a machine.
@@ -193,7 +226,7 @@ func TestLoginsAndInspectionsAreAudited(t *testing.T) {
 		}
 	}), operator())
 	id := f.members[0].ID.String()
-	o.post("/machines", url.Values{"form": {o.form()}, "id": {id}})
+	o.post("/machines/"+id, "same-origin")
 	o.get("/enter?ticket=wrong")
 	if want := []string{"login,olga,192.0.2.1,", "inspect,olga,192.0.2.1," + id, "refused,,192.0.2.1,"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

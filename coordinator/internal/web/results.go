@@ -17,9 +17,10 @@ import (
 type Results interface {
 	Units(ctx context.Context, job jobs.JobID, first, end uint64) (browse.List, error)
 	RecentUnits(ctx context.Context, job jobs.JobID, first, end uint64) (browse.List, error)
+	Failed(ctx context.Context, job jobs.JobID, first, end uint64) (browse.List, error)
 	WithUnit(ctx context.Context, job jobs.JobID, number uint64, use func(*browse.Unit) error) error
 	Table(ctx context.Context, job jobs.JobID, to browse.Destination) error
-	Rows(ctx context.Context, job jobs.JobID, trustHeader bool, to browse.Destination) error
+	Rows(ctx context.Context, job jobs.JobID, o browse.RowsOptions, to browse.Destination) error
 	Archive(ctx context.Context, job jobs.JobID, to browse.Destination) error
 }
 
@@ -96,10 +97,10 @@ func unitNumber(text string, job Job) (uint64, error) {
 }
 
 // renderResults renders a page of results. Such pages are not live, because each update would query agents.
-func (p *Page) renderResults(r *resultsRequest, page, title string, data any) {
+func (p *Page) renderResults(r *resultsRequest, status int, page, title string, data any) {
 	v := &view{Title: title, Room: "jobs", Data: data, page: page}
 	p.address(v, r.login)
-	p.render(r.out, http.StatusOK, v)
+	p.render(r.out, status, v)
 }
 
 // stallTimeout is how long a browser may take to accept one write of a response.
@@ -139,3 +140,8 @@ func (j Job) Unfinished() bool { return !j.over() || j.State == Cancelled }
 
 // Ended reports whether agents may delete the job's results.
 func (j Job) Ended() bool { return j.State == Sealed || j.State == Cancelled }
+
+// CanBeRetried reports whether the job has failed units, and no others that will finish by themselves.
+func (j Job) CanBeRetried() bool {
+	return j.Failed > 0 && (j.State == Incomplete || j.State == Held && !j.Stranded)
+}

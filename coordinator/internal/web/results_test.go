@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -35,7 +36,8 @@ type fakeResults struct {
 	partial   bool
 	exportErr error // returned after export has been written
 	calls     int
-	header    string // a doubtful one
+	header    string   // a doubtful one
+	files     []string // if set, only one of these can be joined
 }
 
 func (f *fakeResults) Units(_ context.Context, _ jobs.JobID, first, end uint64) (browse.List, error) {
@@ -61,8 +63,20 @@ func (f *fakeResults) RecentUnits(ctx context.Context, job jobs.JobID, first, en
 	return f.Units(ctx, job, first, end)
 }
 
-func (f *fakeResults) Rows(ctx context.Context, job jobs.JobID, trustHeader bool, to browse.Destination) error {
-	if f.header != "" && !trustHeader {
+// Failed gives every tenth unit.
+func (f *fakeResults) Failed(_ context.Context, _ jobs.JobID, first, end uint64) (list browse.List, _ error) {
+	f.calls++
+	for n := first; n < end; n++ {
+		list.Units = append(list.Units, browse.Summary{Number: 10 * n, Status: ledger.Failed})
+	}
+	return list, nil
+}
+
+func (f *fakeResults) Rows(ctx context.Context, job jobs.JobID, o browse.RowsOptions, to browse.Destination) error {
+	if f.files != nil && !slices.Contains(f.files, o.From) {
+		return browse.RowsError{JoinError: "no unit has a row", Files: f.files}
+	}
+	if f.header != "" && !o.TrustHeader {
 		return browse.DoubtfulHeaderError{Header: f.header}
 	}
 	return f.Table(ctx, job, to)
@@ -92,7 +106,7 @@ func browseResults(t *testing.T, results *fakeResults) *browser {
 	t.Helper()
 	grid := some()
 	grid.results, grid.jobs[0].Units = results, 1_000_000
-	grid.jobs[1].Subset = true
+	grid.jobs[0].Failed, grid.jobs[1].Subset = 250, true
 	return logIn(t, newPage(t, grid, nil), submitter())
 }
 
@@ -316,4 +330,21 @@ func TestRetryLeadsToItsOriginal(t *testing.T) {
 	if text := jobProblem(retry); text != "" {
 		t.Errorf("the overview repeats a retry's problem: %s", text)
 	}
+}
+
+func TestListOfFailedUnits(t *testing.T) {
+	b := browseResults(t, &fakeResults{})
+	b.sees(finishedJob+"/units?state=failed&page=2",
+		[]string{"Unit&nbsp;1000<", "Unit&nbsp;1990<", "250 units, page 2 of 3", `/units?page=3&amp;state=failed" rel="next"`}, "Unit&nbsp;2000<", "Output")
+}
+
+func TestUserChoosesTheFileToJoin(t *testing.T) {
+	b := browseResults(t, &fakeResults{export: "the rows", header: "1,2", files: []string{"a&b #1.csv", hostile}})
+	const query = "from=a%26b%20%231.csv"
+	w := b.get(finishedJob + "/rows.csv")
+	if check(t, "the choice", w.Body.String(), []string{"No unit has a row.", "/rows.csv?" + query, `name="from"`}, "<script>"); w.Code != http.StatusBadRequest {
+		t.Errorf("the choice has status %d", w.Code)
+	}
+	b.sees(finishedJob+"/rows.csv?"+query, []string{"/rows.csv?header=yes&amp;" + query})
+	b.sees(finishedJob+"/rows.csv?header=yes&"+query, []string{"the rows"})
 }

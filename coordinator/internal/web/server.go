@@ -3,11 +3,11 @@ package web
 import (
 	"bytes"
 	"context"
-	"crypto/subtle"
 	"embed"
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"time"
 	"unicode"
@@ -19,8 +19,6 @@ import (
 //go:embed static
 var static embed.FS
 
-const closed = "This page opens with a link: run `gridctl open` where you are logged in to the grid."
-
 // policy lets the browser load what the page itself has, and nothing else.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -29,9 +27,8 @@ func (p *Page) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /enter", p.enter)
 	mux.HandleFunc("GET /static/", serveStatic())
-	mux.HandleFunc("GET /events", p.known(p.events))
-	mux.HandleFunc("POST /leave", p.change(p.leave))
-	mux.HandleFunc("POST /machines", p.change(p.inspect))
+	mux.HandleFunc("POST /leave", p.leave)
+	mux.HandleFunc("POST /machines/{machine}", p.known(p.inspect))
 	mux.HandleFunc("GET /jobs/{job}/units", p.withResults(p.reads, p.showUnits))
 	mux.HandleFunc("GET /jobs/{job}/units/{unit}", p.withResults(p.reads, p.showUnit))
 	mux.HandleFunc("GET /jobs/{job}/units/{unit}/{part}", p.withResults(p.reads, p.sendUnitPart))
@@ -40,7 +37,7 @@ func (p *Page) handler() http.Handler {
 	mux.HandleFunc("GET /jobs/{job}/table.csv", p.withResults(p.exports, p.sendTable))
 	mux.HandleFunc("GET /jobs/{job}/results.zip", p.withResults(p.exports, p.sendArchive))
 	mux.HandleFunc("GET /", p.known(p.show))
-	return p.guard(mux)
+	return p.guard(http.NewCrossOriginProtection().Handler(mux))
 }
 
 // guard refuses other names than ours, and says what the browser may do with the page.
@@ -49,7 +46,7 @@ func (p *Page) guard(next http.Handler) http.Handler {
 		h := w.Header()
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Referrer-Policy", "same-origin") // With no-referrer, browsers hide the origin of our own forms.
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
@@ -73,23 +70,8 @@ func (p *Page) known(f func(http.ResponseWriter, *http.Request, *login)) http.Ha
 			f(w, r, l)
 			return
 		}
-		p.refuse(w, http.StatusForbidden, closed)
+		p.refuse(w, nil, "")
 	}
-}
-
-// change calls f for those who press a button on the page itself.
-func (p *Page) change(f func(http.ResponseWriter, *http.Request, *login)) http.HandlerFunc {
-	return p.known(func(w http.ResponseWriter, r *http.Request, l *login) {
-		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-		switch err := r.ParseForm(); {
-		case err != nil:
-			p.refuse(w, http.StatusBadRequest, "The form cannot be read.")
-		case subtle.ConstantTimeCompare([]byte(r.PostForm.Get("form")), []byte(l.form)) != 1:
-			p.refuse(w, http.StatusForbidden, "The form has expired. Go back, reload the page and try again.")
-		default:
-			f(w, r, l)
-		}
-	})
 }
 
 // serveStatic gives what is the same for everybody. What is asked for by its version may be kept.
@@ -114,8 +96,7 @@ type view struct {
 	Grid  string
 	Who   string
 	Role  string
-	Form  string
-	Live  bool // it may be followed as a stream
+	Live  bool // live.js keeps it up to date
 	Now   time.Time
 	Data  any
 
@@ -143,9 +124,15 @@ func (p *Page) find(ctx context.Context, u *url.URL, l *login) (*view, error) {
 	case room == "pool" && !deep:
 		v.page, v.Title = "pool", "Pool"
 		v.Data = p.pool(u.Query(), l)
+	case room == "machines" && deep:
+		v.page, v.Room = "machine", "pool"
+		var m *machineView
+		if m, err = p.machine(rest, l); err == nil {
+			v.Title, v.Data = "Machine "+m.Short, m
+		}
 	case room == "harvest" && !deep:
 		v.page, v.Title = "harvest", "Harvest"
-		v.Data, err = p.readHarvest(&p.harvests, l, harvestDays)
+		v.Data, err = p.readHarvest(l)
 	default:
 		err = jobs.Errorf(jobs.NotFound, "there is no page %.80q here", u.Path)
 	}
@@ -157,11 +144,17 @@ func (p *Page) find(ctx context.Context, u *url.URL, l *login) (*view, error) {
 func (p *Page) address(v *view, l *login) {
 	v.Grid, v.Now = p.o.Grid.ID, time.Now()
 	if l != nil {
-		v.Who, v.Role, v.Form = l.name, l.who.Role.String(), l.form
+		v.Who, v.Role = l.name, l.who.Role.String()
 	}
 }
 
 func (p *Page) show(w http.ResponseWriter, r *http.Request, l *login) {
+	if clean := path.Clean(r.URL.Path); clean != r.URL.Path { // It ends with a slash.
+		to := url.URL{Path: clean, RawQuery: r.URL.RawQuery}
+		http.Redirect(w, r, to.String(), http.StatusSeeOther)
+		return
+	}
+	p.lastShown.Store(time.Now().UnixMilli())
 	v, err := p.find(r.Context(), r.URL, l)
 	if err != nil {
 		p.tell(w, l, err)
@@ -192,11 +185,11 @@ func (p *Page) tell(w http.ResponseWriter, l *login, err error) {
 	p.render(w, status, v)
 }
 
-// refuse says something to a browser that is not, or no longer, let in.
-func (p *Page) refuse(w http.ResponseWriter, status int, text string) {
-	v := &view{Title: "Log in", Data: text, page: "message"}
-	p.address(v, nil)
-	p.render(w, status, v)
+// refuse explains how to log in. reason is why a link was refused, or empty. l is the login that the browser still has, or nil.
+func (p *Page) refuse(w http.ResponseWriter, l *login, reason string) {
+	v := &view{Title: "Log in", Data: reason, page: "login"}
+	p.address(v, l)
+	p.render(w, http.StatusForbidden, v)
 }
 
 // sentence is an error for people.
@@ -219,11 +212,4 @@ func (p *Page) render(w http.ResponseWriter, status int, v *view) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write(out.Bytes()) // a browser that has gone wants nothing
-}
-
-// live renders what changes of a page.
-func live(v *view) ([]byte, error) {
-	var out bytes.Buffer
-	err := pages()[v.page].ExecuteTemplate(&out, "live", v)
-	return out.Bytes(), err
 }

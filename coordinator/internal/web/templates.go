@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
-	"fmt"
 	"html/template"
 	"io/fs"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/acarl005/stripansi"
 
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
@@ -50,59 +50,16 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 		"short":    func(id jobs.JobID) string { return id.Short() },
 		"count":    counted,
 		"number":   number,
-		"hours":    cpuHours,
-		"percent":  percent,
+		"hours":    hours,
+		"brief":    briefHours,
+		"share":    share,
+		"plain":    stripansi.Strip,
 		"day":      func(t time.Time) string { return t.Format("Mon 2 Jan") },
 		"number64": func(n int) string { return number(uint64(max(0, n))) },
 	}).ParseFS(templates, "templates/frame.html", "templates/shared.html"))
 	all := map[string]*template.Template{}
-	for _, name := range []string{"overview", "jobs", "job", "units", "unit", "header", "pool", "machine", "harvest", "message"} {
+	for _, name := range []string{"overview", "jobs", "job", "units", "unit", "rows", "pool", "machine", "harvest", "login", "message"} {
 		all[name] = template.Must(template.Must(frame.Clone()).ParseFS(templates, "templates/"+name+".html"))
 	}
 	return all
 })
-
-// cpu is CPU time for people.
-func cpu(d time.Duration) string {
-	if d > 0 && d < 10*time.Second {
-		return d.Round(10 * time.Millisecond).String()
-	}
-	return program.For(d)
-}
-
-// counted is a number with its noun.
-func counted(n any, noun string) (string, error) {
-	var count uint64
-	switch n := n.(type) {
-	case int:
-		count = uint64(max(0, n))
-	case uint32:
-		count = uint64(n)
-	case uint64:
-		count = n
-	default:
-		return "", fmt.Errorf("%T is no count", n)
-	}
-	_, noun, _ = strings.Cut(program.Count(count, noun), " ")
-	return number(count) + " " + noun, nil
-}
-
-// number is a number with spaces between its thousands.
-func number(n uint64) string {
-	text := fmt.Sprint(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "\u202f" + text[i:]
-	}
-	return text
-}
-
-// lead says how far a clock is ahead of others'.
-func lead(d time.Duration) string {
-	switch d = d.Round(100 * time.Millisecond); {
-	case d > 0:
-		return d.String() + " ahead of others"
-	case d < 0:
-		return (-d).String() + " behind others"
-	}
-	return "in step with others"
-}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -56,7 +57,7 @@ func (p *Page) showUnit(r *resultsRequest) error {
 				return err
 			}
 		}
-		p.renderResults(r, "unit", fmt.Sprintf("Unit %d of %s", v.Number, r.job.Name), v)
+		p.renderResults(r, http.StatusOK, "unit", fmt.Sprintf("Unit %d of %s", v.Number, r.job.Name), v)
 		return nil
 	})
 }

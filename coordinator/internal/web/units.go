@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/acarl005/stripansi"
+
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/jobs"
@@ -22,6 +24,7 @@ const (
 // unitsView is one page of a job's units.
 type unitsView struct {
 	Job
+	OnlyFailed  bool
 	Columns     []string
 	MoreColumns int // parameters that are not listed
 	Rows        []unitRow
@@ -53,7 +56,7 @@ func unitRowOf(u browse.Summary, job Job) unitRow {
 
 // failureText names the kind of a failure, unless its text starts with that, as in "exit code 1".
 func failureText(f jobs.Failure) string {
-	if strings.HasPrefix(f.Text, f.Kind.String()) {
+	if f.Text = stripansi.Strip(f.Text); strings.HasPrefix(f.Text, f.Kind.String()) {
 		return f.Text
 	}
 	return f.String()
@@ -73,9 +76,13 @@ func (p *Page) showUnits(r *resultsRequest) error {
 		}
 		return err
 	}
-	v := &unitsView{Job: r.job, pager: pager{Noun: "unit"}}
-	first, end := v.page(int(r.job.Units), unitsPerPage, query, unitsPath(r.job), nil)
-	list, err := p.o.Grid.Results.Units(r.Context(), r.job.ID, uint64(first), uint64(end))
+	v := &unitsView{Job: r.job, OnlyFailed: query.Get("state") == "failed", pager: pager{Noun: "unit"}}
+	matches, read := r.job.Units, p.o.Grid.Results.Units
+	if v.OnlyFailed {
+		matches, read = r.job.Failed, p.o.Grid.Results.Failed
+	}
+	first, end := v.page(int(matches), unitsPerPage, query, unitsPath(r.job), map[string]string{"state": query.Get("state")})
+	list, err := read(r.Context(), r.job.ID, uint64(first), uint64(end))
 	if err != nil {
 		return err
 	}
@@ -90,7 +97,7 @@ func (p *Page) showUnits(r *resultsRequest) error {
 		}
 		v.Rows = append(v.Rows, row)
 	}
-	p.renderResults(r, "units", "Units of "+r.job.Name, v)
+	p.renderResults(r, http.StatusOK, "units", "Units of "+r.job.Name, v)
 	return nil
 }
 

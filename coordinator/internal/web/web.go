@@ -5,8 +5,8 @@
 // It promises: nobody sees anything without a link, which only the coordinator's Open call gives (`gridctl open`), which
 // lets in once and for a few minutes, as who asked for it and with no more rights; a request whose Host is no name of
 // the page is refused, so that no site's name can be pointed here; nothing is loaded from elsewhere, and nothing on the
-// page changes the grid. Away from loopback it speaks TLS only. Logins, streams and connections are bounded, those of
-// one person too. A job's results are readable only by its submitter and by operators, and are never served as active content.
+// page changes the grid. Away from loopback it speaks TLS only. Logins and connections are bounded, those of one
+// person too. A job's results are readable only by its submitter and by operators, and are never served as active content.
 //
 // What it does not do: it keeps no state on disk but the certificate that it makes, so that all log in again after a
 // restart; and it names machines to operators only.
@@ -21,6 +21,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/net/netutil"
 
@@ -32,8 +34,8 @@ import (
 const (
 	// maxConnections bounds the browsers' connections.
 	maxConnections = 512
-	// maxForm bounds what a button sends, in bytes.
-	maxForm = 4 << 10
+	// followedFor is how long a live page counts as open after its last request.
+	followedFor = 5 * time.Second
 )
 
 // Options say what a Page needs.
@@ -56,11 +58,9 @@ type Page struct {
 	logins    logins
 	snapshot  snapshot
 	harvests  harvests
-	overviews harvests        // reach back further, to the start of the month
-	reads     *limiter        // of requests for a page of units, or for one unit
-	exports   *limiter        // of downloads of a whole job
-	ended     context.Context // ends with Run, and with it the streams
-	end       context.CancelFunc
+	reads     *limiter     // of requests for a page of units, or for one unit
+	exports   *limiter     // of downloads of a whole job
+	lastShown atomic.Int64 // when a live page was last requested, in Unix milliseconds
 }
 
 // New listens.
@@ -74,16 +74,15 @@ func New(o Options) (*Page, error) {
 		return nil, fmt.Errorf("listen for browsers: %w", err)
 	}
 	p := &Page{o: o, log: o.Log.With("component", "page"), listener: l, logins: newLogins()}
-	p.harvests.by, p.overviews.by = map[jobs.KeyID]harvestAsOf{}, map[jobs.KeyID]harvestAsOf{}
+	p.harvests.by = map[jobs.KeyID]harvestAsOf{}
 	p.reads, p.exports = newLimiter(maxReads, maxReadsPerUser), newLimiter(maxExports, maxExportsPerUser)
-	p.ended, p.end = context.WithCancel(context.Background())
 	if p.names, err = namesOf(o.Settings, l.Addr().(*net.TCPAddr).AddrPort(), o.Own); err == nil && p.names.tls {
 		p.cert, err = p.openCertificate()
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	p.log.Info("serving the web UI", "url", p.names.base)
+	p.log.Info("serving the web UI", "url", p.names.base, "address", l.Addr())
 	return p, nil
 }
 
@@ -93,18 +92,16 @@ func (p *Page) Run(ctx context.Context) error {
 	if p.cert.get != nil {
 		secure = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: p.cert.get}
 	}
-	context.AfterFunc(ctx, p.end)
 	return program.ServePage(ctx, "the page", p.handler(), netutil.LimitListener(limitHosts(p.listener), maxConnections), secure, p.log)
 }
 
 // URL returns where the page is; it lets nobody in.
 func (p *Page) URL() string { return p.names.base }
 
-// Followed reports whether somebody looks at a page that is live.
-func (p *Page) Followed() bool { return p.logins.followed() }
+// Followed reports whether a live page is visible in a browser.
+func (p *Page) Followed() bool { return time.Since(time.UnixMilli(p.lastShown.Load())) < followedFor }
 
 // Close stops listening where Run was never called. Twice is harmless.
 func (p *Page) Close() error {
-	p.end()
 	return jobs.Ignore(p.listener.Close(), net.ErrClosed)
 }

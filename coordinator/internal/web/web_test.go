@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -190,10 +189,11 @@ func (b *browser) get(path string) *httptest.ResponseRecorder {
 	return b.do(httptest.NewRequest(http.MethodGet, path, nil))
 }
 
-func (b *browser) post(path string, form url.Values) *httptest.ResponseRecorder {
+// post presses a button on a page of a site, which is "same-origin" for the web UI itself.
+func (b *browser) post(path, site string) *httptest.ResponseRecorder {
 	b.t.Helper()
-	r := httptest.NewRequest(http.MethodPost, path, strings.NewReader(form.Encode()))
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r := httptest.NewRequest(http.MethodPost, path, nil)
+	r.Header.Set("Sec-Fetch-Site", site)
 	return b.do(r)
 }
 
@@ -222,22 +222,11 @@ func check(t testing.TB, what, got string, texts []string, not ...string) {
 	}
 }
 
-// form is the word in the forms of a page.
-func (b *browser) form() string {
-	b.t.Helper()
-	_, after, _ := strings.Cut(b.get("/jobs").Body.String(), `name="form" value="`)
-	word, _, _ := strings.Cut(after, `"`)
-	if word == "" {
-		b.t.Fatal("the page has no form")
-	}
-	return word
-}
-
 func TestLogIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPage(t, some(), nil)
 		stranger := &browser{t: t, page: p}
-		for _, path := range []string{"/", "/jobs", "/jobs/010101", "/events?of=/jobs", "/enter", "/enter?ticket=guess", "/nowhere"} {
+		for _, path := range []string{"/", "/jobs", "/jobs/010101", "/machines/01", "/enter", "/enter?ticket=guess", "/nowhere"} {
 			if w := stranger.get(path); w.Code != http.StatusForbidden || strings.Contains(w.Body.String(), "finished") {
 				t.Errorf("%s without a link: %d", path, w.Code)
 			}
@@ -301,19 +290,64 @@ func TestLogOut(t *testing.T) {
 	p := newPage(t, some(), nil)
 	b := logIn(t, p, submitter())
 	for what, w := range map[string]*httptest.ResponseRecorder{
-		"no word": b.post("/leave", url.Values{}), "another word": b.post("/leave", url.Values{"form": {"guess"}}),
-		"by GET": b.get("/leave?form=" + b.form()), "too much": b.post("/leave", url.Values{"form": {b.form()}, "x": {strings.Repeat("x", maxForm)}}),
+		"another site": b.post("/leave", "cross-site"), "another port": b.post("/leave", "same-site"), "by GET": b.get("/leave"),
 	} {
 		if w.Code < 400 {
 			t.Errorf("%s: %d", what, w.Code)
 		}
 	}
-	if w := b.post("/leave", url.Values{"form": {b.form()}}); w.Code != http.StatusOK || w.Result().Cookies()[0].Expires.After(time.Now()) {
-		t.Errorf("left: %d, %v", w.Code, w.Header())
+	b.sees("/jobs", nil)
+	for range 2 { // a double click
+		if w := b.post("/leave", "same-origin"); w.Code != http.StatusSeeOther || w.Result().Cookies()[0].Expires.After(time.Now()) {
+			t.Errorf("left: %d, %v", w.Code, w.Header())
+		}
 	}
-	if w := b.get("/jobs"); w.Code != http.StatusForbidden {
+	if w := b.get("/jobs"); w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "You are logged out") {
 		t.Errorf("after leaving: %d", w.Code)
 	}
+}
+
+// A browser has one login, so that logging out ends all that it had. Other browsers keep theirs.
+func TestSecondLinkReplacesTheLogin(t *testing.T) {
+	p := newPage(t, some(), nil)
+	first, elsewhere := logIn(t, p, operator()), logIn(t, p, operator())
+	reply, err := link(p, submitter())
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := strings.TrimPrefix(reply.GetUrl(), p.URL())
+	second := &browser{t: t, page: p, cookie: first.get(path).Result().Cookies()[0]}
+	if w := first.get("/jobs"); w.Code != http.StatusForbidden {
+		t.Errorf("with the earlier cookie: %d", w.Code)
+	}
+	check(t, "a used link", second.get(path).Body.String(), []string{"used already", "still logged in as submitter alice", `<a href="/">Continue`})
+	second.sees("/jobs", []string{"submitter alice"})
+	elsewhere.sees("/jobs", []string{"operator olga"})
+}
+
+func TestTrailingSlash(t *testing.T) {
+	b := logIn(t, newPage(t, some(), nil), submitter())
+	for path, want := range map[string]string{
+		"/jobs/": "/jobs", "/jobs/010101/": "/jobs/010101", "/jobs/010101/units/?page=2": "/jobs/010101/units?page=2",
+		"/%5Cexample.org/": "/%5Cexample.org", "/%2Fexample.org/": "/example.org",
+	} {
+		if got := b.get(path).Header().Get("Location"); got != want {
+			t.Errorf("%s leads to %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestPageIsFollowedWhileItIsRequested(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPage(t, some(), nil)
+		b := logIn(t, p, submitter())
+		before := p.Followed()
+		b.sees("/jobs", nil)
+		during := p.Followed()
+		if time.Sleep(followedFor); before || !during || p.Followed() {
+			t.Errorf("followed before: %v, during: %v, after: %v", before, during, p.Followed())
+		}
+	})
 }
 
 // TestRevokedAreOut: a browser that was let in stays out from the moment at which its person is revoked.
@@ -408,7 +442,7 @@ func TestOtherNames(t *testing.T) {
 			t.Errorf("policy %q lacks %q", csp, directive)
 		}
 	}
-	if h.Get("Cache-Control") != "no-store" || h.Get("Referrer-Policy") != "no-referrer" || h.Get("X-Content-Type-Options") != "nosniff" {
+	if h.Get("Cache-Control") != "no-store" || h.Get("Referrer-Policy") != "same-origin" || h.Get("X-Content-Type-Options") != "nosniff" {
 		t.Errorf("headers %v", h)
 	}
 }

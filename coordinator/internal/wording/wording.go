@@ -3,6 +3,7 @@ package wording
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -44,6 +45,14 @@ func Percent(share float64) string {
 		return "< 0.1 %"
 	}
 	return fmt.Sprintf("%.1f %%", 100*share)
+}
+
+// Amount formats hours, energy or money with two decimals. The first job of a grid does not round to zero.
+func Amount(n float64) string {
+	if n != 0 && math.Abs(n) < 0.005 {
+		return "<0.01"
+	}
+	return fmt.Sprintf("%.2f", n)
 }
 
 // QuotePath quotes a path for a suggested command. It prefers double quotes, which every shell understands.

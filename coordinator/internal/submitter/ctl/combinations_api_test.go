@@ -14,9 +14,11 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/client"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // This file has the ways to fetch results that are not commands.
@@ -126,7 +128,11 @@ func serveSession(id string, requests io.Writer, events *json.Decoder, a *attemp
 
 // webReader returns the reader of the web UI, which the caller closes.
 func (d *desk) webReader() *browse.Reader {
-	return browse.New(func() (*gridclient.Client, error) { return gridclient.ForNode(d.grid.Coordinator.Node()) }, slog.New(slog.DiscardHandler))
+	connect := func() (*gridclient.Client, error) { return gridclient.ForNode(d.grid.Coordinator.Node()) }
+	mayHaveFailures := func(run records.Job) ([]*gridv1.SummaryReply, error) {
+		return slices.Repeat([]*gridv1.SummaryReply{{Failed: 1}}, int(run.Manifest.Shards())), nil
+	}
+	return browse.New(connect, mayHaveFailures, slog.New(slog.DiscardHandler))
 }
 
 // tryWebUI downloads the table and the archive. Of a job with reuse, they have only the units that ran.

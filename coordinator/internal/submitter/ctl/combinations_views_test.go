@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/client"
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/lists"
 )
 
 // unitCounts is the part of a status that all views have.
@@ -143,5 +144,12 @@ func (c *trial) checkWebView(failed []int) error {
 	for _, u := range list.Units {
 		got = append(got, unitLine(u.Number, u.Values[slices.Index(list.Columns, "file")], u.Status.String()))
 	}
-	return differs("the web UI", got, c.unitLines(c.ran, failed))
+	want := c.unitLines(c.ran, failed)
+	onlyFailed, err := reader.Failed(c.t.Context(), c.jobID(), 0, uint64(len(c.ran)))
+	var gotFailed []string
+	for _, u := range onlyFailed.Units {
+		gotFailed = append(gotFailed, got[u.Number])
+	}
+	wantFailed := lists.Filter(want, func(line string) bool { return strings.Contains(line, "failed") })
+	return errors.Join(err, differs("the web UI", got, want), differs("the web UI's failed units", gotFailed, wantFailed))
 }

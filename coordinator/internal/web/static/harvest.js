@@ -11,12 +11,12 @@
   const color = (name) => getComputedStyle(figure).getPropertyValue(name).trim();
   const paint = (name) => () => color(name);
 
-  const format = (n) => n.toLocaleString("en", n < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 }).replaceAll(",", "\u202f");
+  const format = (n, digits) => n.toLocaleString("en", digits).replaceAll(",", "\u202f");
 
   // The bars, the oldest first, in CPU-hours.
   const read = () => [...document.querySelectorAll("#chart-data li")].map((item) => {
     const bar = { name: item.textContent };
-    for (const [use, us] of Object.entries(item.dataset)) bar[use] = { text: format(us / 3600e6), hours: us / 3600e6 };
+    for (const [use, us] of Object.entries(item.dataset)) bar[use] = { text: format(us / 3600e6, { minimumFractionDigits: 2, maximumFractionDigits: 2 }), hours: us / 3600e6 };
     return bar;
   });
 
@@ -39,7 +39,7 @@
       },
       {
         stroke: paint("--soft"), font: "12px system-ui, sans-serif", grid: { stroke: paint("--line"), width: 1 }, ticks: { show: false }, size: 64,
-        values: (u, at) => at.map(format),
+        values: (u, at) => at.map((n) => format(n, { maximumSignificantDigits: 3 })),
       },
     ],
     series: [{}, ...shown.map((use) => ({

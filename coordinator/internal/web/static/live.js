@@ -1,15 +1,10 @@
-// Follows the page as a stream, as long as it is looked at, and shows what changed. Without it the page is as good,
-// and has to be loaded anew.
+// Keeps a visible page up to date by requesting it again, and says so when that fails. Without it, the user reloads the page.
 "use strict";
 (() => {
-  const live = document.getElementById("live");
-  const follow = document.getElementById("follow");
-  if (!live || !follow || !window.EventSource) return;
-  let source = null;
-
-  live.innerHTML = live.innerHTML.trim(); // as what comes later
-
-  const say = (text) => { if (follow.textContent !== text) follow.textContent = text; };
+  const period = 2000;
+  const timeout = 12000; // A job's page may wait ten seconds for agents.
+  const [live, follow, notice] = ["live", "follow", "stale"].map((id) => document.getElementById(id));
+  const title = document.title;
 
   // Changes as little as possible: what has an id and is the same stays, and so do focus, selection and scrolling.
   const update = (now, next) => {
@@ -71,30 +66,59 @@
     for (const name of next.getAttributeNames()) if (now.getAttribute(name) !== next.getAttribute(name)) now.setAttribute(name, next.getAttribute(name));
   };
 
-  const show = (html) => {
-    const next = live.cloneNode(false);
-    next.innerHTML = html.trim();
+  const show = (next) => {
     const focused = document.activeElement;
     update(live, next);
-    // What was moved loses the focus, and what was made anew never had it.
+    // An element loses the focus when it is moved or replaced.
     if (focused && document.activeElement !== focused) (focused.isConnected ? focused : document.getElementById(focused.id))?.focus({ preventScroll: true });
     document.dispatchEvent(new Event("shown"));
   };
 
-  const start = () => {
-    if (source || document.hidden) return;
-    source = new EventSource("/events?of=" + encodeURIComponent(location.pathname + location.search));
-    source.onopen = () => say("Live.");
-    source.addEventListener("show", (e) => { show(e.data); say("Live, last changed at " + new Date().toLocaleTimeString(undefined, { timeZoneName: "short" }) + "."); });
-    source.addEventListener("end", (e) => { stop(); say(e.data); });
-    source.onerror = () => say(source && source.readyState === EventSource.CLOSED ?
-      "Not live: reload the page, or log in again." : "Not live now: the coordinator does not answer.");
+  // Shows why the page is out of date, or with "" that it is live.
+  let updated = new Date();
+  const setProblem = (problem) => {
+    if (!problem) updated = new Date();
+    const reason = notice.querySelector("span");
+    if (reason.textContent !== problem) reason.textContent = problem; // A screen reader repeats each change.
+    notice.hidden = !problem;
+    document.title = problem ? "Out of date: " + title : title;
+    document.querySelector("main").ariaDisabled = problem ? "true" : null;
+    for (const button of document.querySelectorAll("button")) button.disabled = Boolean(problem);
+    follow.textContent = `${problem ? "Not live" : "Live"}, last updated at ${updated.toLocaleTimeString(undefined, { timeZoneName: "short" })}.`;
   };
-  const stop = () => { if (source) source.close(); source = null; };
 
-  // A page that nobody looks at costs nothing, and browsers have few connections to share among all of them.
-  document.addEventListener("visibilitychange", () => document.hidden ? stop() : start());
-  window.addEventListener("pagehide", stop);
-  window.addEventListener("pageshow", start);
-  start();
+  const refresh = async () => {
+    const response = await fetch(location.href, { signal: AbortSignal.timeout(timeout) });
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    const next = page.getElementById("live");
+    if (!next) throw new Error("a proxy has answered in place of the coordinator");
+    if (response.status >= 500) return setProblem(page.getElementById("message").textContent);
+    // The job is gone, or the browser's login has ended or changed. Nothing of the old page may stay.
+    if (!response.ok || page.body.dataset.login !== document.body.dataset.login) return location.reload();
+    show(next);
+    setProblem("");
+  };
+
+  // A hidden page costs nothing.
+  let busy = false, timer;
+  const poll = async () => {
+    if (busy || document.hidden) return;
+    busy = true;
+    clearTimeout(timer);
+    await refresh().catch(() => setProblem("The coordinator does not answer."));
+    busy = false;
+    timer = setTimeout(poll, period);
+  };
+  document.addEventListener("visibilitychange", poll);
+  setProblem("");
+  timer = setTimeout(poll, period);
+
+  document.querySelector("main").addEventListener("click", (e) => { if (!notice.hidden && e.target.closest("a")) e.preventDefault(); });
+
+  // A double click sends one request.
+  let sent = -Infinity;
+  document.addEventListener("submit", (e) => {
+    if (e.timeStamp - sent < 1000) e.preventDefault();
+    sent = e.timeStamp;
+  });
 })();

@@ -46,10 +46,8 @@ const violations = async (context, page) => {
     r.violations.map((v) => `${v.id}: ${v.nodes.slice(0, 3).map((n) => n.target).join(", ")}`)));
 };
 
-// Checks a page in a light, wide window and in a dark, narrow one: axe-core finds nothing, and nothing is wider than the window.
-export const look = async ({ page, context, base }, name, path) => {
-  if (path) await page.goto(base + path);
-  await page.evaluate(() => dispatchEvent(new Event("pagehide"))); // stops live updates, which would race with axe
+// Shows a page in a light, wide window and in a dark, narrow one. In each, it checks the width, saves a picture, and calls check.
+export const pictures = async (page, name, check = async () => {}) => {
   for (const [theme, width] of [["light", 1400], ["dark", 390]]) {
     await page.emulateMedia({ colorScheme: theme });
     await page.setViewportSize({ width, height: 900 });
@@ -57,8 +55,18 @@ export const look = async ({ page, context, base }, name, path) => {
     const where = `${name}, ${theme}, ${width} pixels`;
     await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth).catch((e) => wrong(`${where}: wider than the window: ${e.message}`));
     if (settings.pictures) await page.screenshot({ path: join(settings.pictures, `${name}-${theme}-${width}.png`), fullPage: true });
-    for (const v of await violations(context, page)) wrong(`${where}: ${v}`);
+    await check(where);
   }
+};
+
+// Is pictures, and also checks that axe-core finds nothing.
+export const look = async ({ page, context, base }, name, path) => {
+  if (path) await page.goto(base + path);
+  await page.evaluate(() => Object.defineProperty(document, "hidden", { value: true, configurable: true })); // Updates would race with axe.
+  await pictures(page, name, async (where) => {
+    for (const v of await violations(context, page)) wrong(`${where}: ${v}`);
+  });
+  await page.evaluate(() => delete document.hidden && document.dispatchEvent(new Event("visibilitychange")));
 };
 
 // Tab reaches every link, field and button, shows where it is, and leaves the page again.

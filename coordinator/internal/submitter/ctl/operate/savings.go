@@ -53,7 +53,7 @@ func NewSavingsCommand(con *console.Console, login *logins.Login) *cobra.Command
 		},
 	}
 	cmdline.OutputFlag(cmd, &con.Format, console.FormatCSV)
-	cmd.Flags().StringVar(&since, "since", "30d", "`TIME` ago, such as 30d or 12h, or a day such as 2026-11-01")
+	cmd.Flags().StringVar(&since, "since", fmt.Sprintf("%dd", accounts.DefaultPeriod/day24), "`TIME` ago, such as 30d or 12h, or a day such as 2026-11-01")
 	cmd.Flags().StringVar(&until, "until", "", "`TIME` at which the period ends, written like --since (default: now)")
 	return cmd
 }
@@ -129,16 +129,16 @@ func (v *savingsView) sections() []console.Section {
 	if idle := v.Idle; idle != nil {
 		out = append(out, console.Section{Title: "Share of idle time harvested: " + wording.Percent(idle.HarvestedShare), Rows: rightAligned(1, [][]string{
 			{"IDLE TIME", "CORE-HOURS"},
-			{"harvested", hours(idle.Harvested)},
-			{"used without result", hours(idle.Wasted)},
-			{"on, but unused", hours(idle.Unused)},
-			{"asleep or off", hours(idle.Offline)},
-			{"total", hours(idle.CoreHours)},
+			{"harvested", wording.Amount(idle.Harvested)},
+			{"used without result", wording.Amount(idle.Wasted)},
+			{"on, but unused", wording.Amount(idle.Unused)},
+			{"asleep or off", wording.Amount(idle.Offline)},
+			{"total", wording.Amount(idle.CoreHours)},
 		})})
 	}
 	if o := v.Offered; o != nil {
 		out = append(out, console.Section{Title: "Core-hours that agents offered while the coordinator was on", Rows: rightAligned(0, [][]string{
-			{"OFFERED", "USED", "UTILISATION"}, {hours(o.CoreHours), hours(o.UsedCPUHours), percent(o.UsedShare)},
+			{"OFFERED", "USED", "UTILISATION"}, {wording.Amount(o.CoreHours), wording.Amount(o.UsedCPUHours), percent(o.UsedShare)},
 		})})
 	}
 	lines := v.payers()
@@ -150,19 +150,19 @@ func (v *savingsView) sections() []console.Section {
 	if v.Total.Awake > 0 {
 		awake := [][]string{{"SUBMITTER", "PC-HOURS"}}
 		for _, s := range lines {
-			awake = append(awake, []string{s.Name, hours(s.Awake)})
+			awake = append(awake, []string{s.Name, wording.Amount(s.Awake)})
 		}
 		out = append(out, console.Section{Title: "Time for which the grid kept PCs awake", Rows: rightAligned(1, awake)})
 	}
 	energy := [][]string{{"SUBMITTER", "KWH", "COST " + currency, "CO2 KG"}}
 	for _, s := range lines {
-		energy = append(energy, []string{s.Name, amount(s.EnergyKWh), amount(s.EnergyCost), amount(s.CO2Kg)})
+		energy = append(energy, []string{s.Name, wording.Amount(s.EnergyKWh), wording.Amount(s.EnergyCost), wording.Amount(s.CO2Kg)})
 	}
 	out = append(out, console.Section{Title: "Energy of all of it", Rows: rightAligned(1, energy)})
 	for i, p := range v.Settings.Prices {
 		rows := [][]string{{"SUBMITTER", "COST " + currency, "SAVED " + currency}}
 		for _, s := range lines {
-			rows = append(rows, []string{s.Name, amount(s.Elsewhere[i].Cost), amount(s.Elsewhere[i].Saved)})
+			rows = append(rows, []string{s.Name, wording.Amount(s.Elsewhere[i].Cost), wording.Amount(s.Elsewhere[i].Saved)})
 		}
 		title := fmt.Sprintf("The useful ones elsewhere: %s, %s %s a core-hour on %s", p.Name, exact(p.PerCoreHour), currency, p.Date)
 		out = append(out, console.Section{Title: title, Rows: rightAligned(1, rows)})
@@ -174,7 +174,7 @@ func hoursSection(lines []savingsOf) console.Section {
 	rows := [][]string{{"SUBMITTER", "USEFUL", "REPEATED", "FAILED", "LOST", "OVERHEAD", "GOODPUT"}}
 	for _, s := range lines {
 		rows = append(rows, []string{
-			s.Name, hours(s.Useful), hours(s.Repeated), hours(s.Failed), hours(s.Lost), hours(s.Overhead), percent(s.Goodput),
+			s.Name, wording.Amount(s.Useful), wording.Amount(s.Repeated), wording.Amount(s.Failed), wording.Amount(s.Lost), wording.Amount(s.Overhead), percent(s.Goodput),
 		})
 	}
 	return console.Section{Title: "CPU-hours", Rows: rightAligned(1, rows)}
@@ -213,16 +213,6 @@ func rightAligned(from int, rows [][]string) [][]string {
 	return rows
 }
 
-func hours(h float64) string { return strconv.FormatFloat(h, 'f', 2, 64) }
-
-// amount is of kWh, kilograms and money, of which a small grid has little.
-func amount(n float64) string {
-	if s := strconv.FormatFloat(n, 'f', 2, 64); s != "-0.00" {
-		return s
-	}
-	return "0.00"
-}
-
 // exact is a setting as a file has it.
 func exact(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 
@@ -230,5 +220,5 @@ func percent(share *float64) string {
 	if share == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%.0f %%", 100**share)
+	return wording.Percent(*share)
 }

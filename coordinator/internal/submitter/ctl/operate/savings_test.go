@@ -54,13 +54,13 @@ func show(t *testing.T, format string, r *gridv1.AccountsReply) string {
 func TestSavingsForPeople(t *testing.T) {
 	const want = `CPU-hours
   SUBMITTER   USEFUL  REPEATED  FAILED   LOST  OVERHEAD  GOODPUT
-  =1+1          0.00      0.00    2.00   0.00      0.50      0 %
-  physics    1200.00      6.00    0.00  50.00      0.00     96 %
-  total      1200.00      6.00    2.00  50.00      0.50     95 %
+  =1+1          0.00      0.00    2.00   0.00      0.50    0.0 %
+  physics    1200.00      6.00    0.00  50.00      0.00   95.5 %
+  total      1200.00      6.00    2.00  50.00      0.50   95.4 %
 
 Core-hours that agents offered while the coordinator was on
   OFFERED     USED  UTILISATION
-  5034.00  1258.50         25 %
+  5034.00  1258.50       25.0 %
 
 Energy of all of it
   SUBMITTER    KWH  COST EUR  CO2 KG
@@ -172,7 +172,7 @@ Energy of all of it
 func TestSavingsOfNothing(t *testing.T) {
 	r := reply()
 	r.Rows = nil
-	if got := show(t, console.FormatTable, r); !strings.HasPrefix(got, "Core-hours") || !strings.Contains(got, "  5034.00  0.00          0 %\n\nAssumptions") {
+	if got := show(t, console.FormatTable, r); !strings.HasPrefix(got, "Core-hours") || !strings.Contains(got, "  5034.00  0.00        0.0 %\n\nAssumptions") {
 		t.Errorf("got\n%s", got)
 	}
 	r.Offered = nil

@@ -57,7 +57,7 @@ func (s *Spool) Close() error { return s.file.Close() }
 
 // Put stores a unit's standard output, in place of any that was stored for it before.
 func (s *Spool) Put(unit uint64, r *results.Result) error {
-	output, err := s.choose(unit, r.Data())
+	output, err := s.Choose(unit, r.Data())
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,8 @@ func (s *Spool) PutFolder(f *results.Folder) error {
 	return nil
 }
 
-func (s *Spool) choose(unit uint64, o *record.OutcomeStream) (record.Content, error) {
+// Choose returns the part of a unit's outcome that Put stores.
+func (s *Spool) Choose(unit uint64, o *record.OutcomeStream) (record.Content, error) {
 	if s.from == "" {
 		return o.Stdout, nil
 	}
@@ -126,7 +127,7 @@ func (s *Spool) choose(unit uint64, o *record.OutcomeStream) (record.Content, er
 	default:
 		problem = "no result files"
 	}
-	return record.Content{}, jobs.Errorf(jobs.Invalid, "--from %s: unit %d has %s", s.from, unit, problem)
+	return record.Content{}, jobs.Errorf(jobs.Invalid, "--from %s: %w", s.from, JoinError(fmt.Sprintf("unit %d has %s", unit, problem)))
 }
 
 // source names the output that the spool holds.
