@@ -229,7 +229,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 		},
 		Runner: a.o.Runner, Runtime: a.o.Runtime, CanRun: a.canRun, CanInstall: a.canInstall, Overhead: a.o.Overhead, KeptAwake: a.keptAwake, Output: a.output, Log: a.o.Log,
 		Hooks: worker.Hooks{
-			Working: a.working, Started: hooks.Started, Ended: a.ended, Interrupted: hooks.interrupted, Moved: hooks.Moved,
+			Working: a.working, Started: hooks.Started, Ended: a.ended, Interrupted: hooks.interrupted, Checkpointed: a.checkpointed, Moved: hooks.Moved,
 			Kept: func(saved time.Duration) { a.countExtra(saved, 0) }, Copied: func(cpu time.Duration) { a.countExtra(0, cpu) },
 		},
 	})
@@ -274,13 +274,15 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer stopServing()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var work sync.WaitGroup
+	var work, units sync.WaitGroup
 	if a.worker != nil {
-		work.Go(func() { a.worker.Run(ctx) })
+		units.Go(func() { a.worker.Run(ctx) })
 	}
 	if a.harvest != nil {
 		work.Go(func() {
-			if err := a.harvest.Run(ctx); err != nil {
+			err := a.harvest.Run(ctx)
+			units.Wait() // Their last checkpoints count too.
+			if err := errors.Join(err, a.harvest.SaveFigures(time.Now())); err != nil {
 				a.log.Warn("cannot save the figures of the owner's side", "err", err)
 			}
 		})
@@ -318,6 +320,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	case <-a.departed:
 		cancel()
 	}
+	units.Wait()
 	work.Wait()
 	stopServing()
 	return <-served

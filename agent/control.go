@@ -3,8 +3,10 @@ package agent
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
+	"idlegrid/agent/internal/worker"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -42,18 +44,19 @@ func (c *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 	return reply, nil
 }
 
-// AddWork adds what the worker does, or why there is none.
-func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) {
+// AddWork adds what the worker does, or why there is none. It returns the cores of the units that are not frozen, and whether no job
+// needs this agent.
+func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) (busyCores int, outOfWork bool) {
 	if a.worker == nil {
 		to.Idle = []string{cmp.Or(a.refusal, storeOnlyReason)}
-		return
+		return 0, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
 	defer cancel()
 	s, err := a.worker.Status(ctx)
 	if err != nil {
 		to.Idle = []string{err.Error()}
-		return
+		return 0, false
 	}
 	to.Slots, to.Queued, to.Held = uint32(s.Slots), uint64(s.Queued), uint64(s.Held)
 	to.UnkeptBytes, to.ReportsWaiting = uint64(s.Unkept), uint32(s.Reports)
@@ -67,6 +70,9 @@ func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) {
 		if !r.Saved.IsZero() {
 			u.SavedMs = r.Saved.UnixMilli()
 		}
+		if !r.Frozen {
+			busyCores += int(m.UnitCores())
+		}
 		to.Running = append(to.Running, u)
 	}
 	to.Idle = s.Idle
@@ -76,10 +82,11 @@ func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) {
 	if err := a.node.Lockout(); err != nil {
 		to.Idle = []string{err.Error()}
 	}
-	if a.harvest == nil {
-		return
+	outOfWork = slices.Contains(to.Idle, worker.NoLiveJob) || slices.Contains(to.Idle, worker.NoOpenUnits)
+	if a.harvest != nil {
+		if d := a.harvest.Status().Decision; d.Cores < s.Slots && d.Why != "" {
+			to.Idle = append(to.Idle, d.Why)
+		}
 	}
-	if d := a.harvest.Status().Decision; d.Cores < s.Slots && d.Why != "" {
-		to.Idle = append(to.Idle, d.Why)
-	}
+	return busyCores, outOfWork
 }

@@ -203,6 +203,13 @@ func (a *Agent) countExtra(saved, copied time.Duration) {
 	}
 }
 
+// checkpointed counts the CPU time that an interrupted unit has left in a checkpoint.
+func (a *Agent) checkpointed(cpu time.Duration) {
+	if a.harvest != nil {
+		a.harvest.Checkpointed(cpu)
+	}
+}
+
 // ended hears of a unit that ended here.
 func (a *Agent) ended(e worker.Ended) {
 	a.updateBlobQuota()

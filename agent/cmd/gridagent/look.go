@@ -144,7 +144,7 @@ func (l *look) head(s *program.Sheet, now time.Time) {
 		s.Line("metrics", "http://%s/metrics shows how often work yielded to this PC's users, up to yesterday, and needs no login", l.Metrics)
 	}
 	if l.PolicyWrong != "" {
-		s.Line("policy", "has errors; the last valid one applies: %s", program.Brief(l.PolicyWrong, 300))
+		s.Line("policy", "has errors; %s", program.Brief(l.PolicyWrong, 300))
 	}
 }
 

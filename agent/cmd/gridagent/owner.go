@@ -41,7 +41,8 @@ func askOwner(ctx context.Context, state string, f func(context.Context, gridv1.
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
 	err = rpc.FromStatus(f(ctx, gridv1.NewOwnerClient(cc)))
-	if jobs.KindOf(err) != jobs.Unavailable || cc.GetState() == connectivity.Ready { // the state may come after the answer
+	answered := cc.GetState() == connectivity.Ready && ctx.Err() == nil // the state may come after the answer
+	if jobs.KindOf(err) != jobs.Unavailable || answered || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
 	return unreached(state, path, err)
@@ -62,6 +63,10 @@ func callOwner[Request, Reply any](ctx context.Context, state string, method own
 func unreached(state, path string, err error) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrPermission) {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "reach the agent: %w", err), "run this as the agent's user")
+	}
+	if local.Listens(path) {
+		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not answer, and its work may still be running"),
+			"try again; if that does not help, restart the agent or this PC")
 	}
 	// Who may not look into the folder cannot tell, and learns that nobody listens.
 	if runs, e := node.Running(state); e == nil && runs {

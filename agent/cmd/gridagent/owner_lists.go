@@ -24,8 +24,8 @@ func newWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why",
 		Short: "Show the last day's decisions",
-		Long: "List the agent's decisions of the last day with their reasons, oldest first. The list is kept only in memory, so\n" +
-			"no file records when the machine was in use.",
+		Long: "List the agent's decisions of the last day with their reasons, oldest first. They survive a clean restart.\n" +
+			"After a crash, the list begins with the agent's next start.",
 		Example: "  gridagent why\n  gridagent why -o json",
 		Args:    cobra.NoArgs,
 	}
@@ -49,6 +49,9 @@ func newWhy() *cobra.Command {
 		}
 		s := &program.Sheet{}
 		s.Table([]string{"FROM", "FOR", "DOES", "CORES", "WHY"}, rows)
+		if len(list) > 0 && now.Sub(list[0].From) < 24*time.Hour {
+			s.Line("since", "%s; there is no record of the time before", list[0].From.Local().Format(time.DateTime))
+		}
 		return program.Show(cmd.OutOrStdout(), *format, list, s)
 	}
 	return cmd

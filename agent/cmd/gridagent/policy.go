@@ -56,7 +56,7 @@ func newPolicyShow() *cobra.Command {
 		p := &policyShown{Settings: []setting{}, Warnings: r.GetWarnings(), Wrong: r.GetWrong()}
 		s := &program.Sheet{}
 		if p.Wrong != "" {
-			s.List("the policy has errors; the last valid one applies", strings.Split(p.Wrong, "\n"))
+			s.List("the policy has errors", strings.Split(p.Wrong, "\n"))
 		}
 		var rows, ineffective [][]string
 		for _, v := range r.GetSettings() {
@@ -84,7 +84,7 @@ func whereOf(v *gridv1.OwnerSetting) string {
 		where += ", " + policy.Position(v.GetFile(), int(v.GetLine()))
 	}
 	if v.GetLocked() {
-		where += ", locked"
+		where += ", locked by IT"
 	}
 	return where
 }
@@ -137,8 +137,7 @@ func setPolicy(cmd *cobra.Command, state, key string, value *string) error {
 		return err
 	}
 	if wrong := reply.GetWrong(); wrong != "" {
-		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the value is saved but not in effect, because the policy has errors:\n%s", wrong),
-			"correct these files; the last valid policy applies until then")
+		return jobs.Errorf(jobs.Unavailable, "the change is saved but not in effect, because the policy has errors:\n%s", wrong)
 	}
 	v := reply.GetSetting()
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is %s (%s)\n", v.GetKey(), v.GetValue(), whereOf(v))

@@ -88,8 +88,9 @@ func serveOwner(state string, machine []string) error {
 	})
 	o := owner.New(owner.Options{
 		Grid: "testgrid", Class: peer.Office, Cores: 4, Harvest: h, History: past,
-		Work: func(_ context.Context, to *gridv1.AgentStatus) {
+		Work: func(_ context.Context, to *gridv1.AgentStatus) (int, bool) {
 			to.Running = []*gridv1.RunningUnit{{Job: make([]byte, 32), Name: "tour", Submitter: make([]byte, 32), Owner: "anna", SinceMs: time.Now().UnixMilli()}}
+			return 1, false
 		},
 	})
 	l, err := local.Listen(local.DefaultPath(state))

@@ -6,20 +6,20 @@ import (
 )
 
 const (
-	// sampleEvery is how long a Sample is, and maxSamples how many there are: a day's.
+	// sampleEvery is how long a Sample is. A restart splits one in two.
 	sampleEvery = 10 * time.Minute
-	maxSamples  = int(historyAge / sampleEvery)
 	// maxGap is the longest time between two looks that counts: in a longer one the PC slept.
 	maxGap = 5 * time.Second
 )
 
 // Sample is what a part of the last day's processor time was used for, in cores on average.
 type Sample struct {
-	From         time.Time
-	Ours, Others float64
+	From   time.Time `json:"from"`
+	Ours   float64   `json:"ours"`
+	Others float64   `json:"others"`
 }
 
-// busy averages what is seen of the processor. Like the decisions it is in memory only.
+// busy averages what is seen of the processor.
 type busy struct {
 	samples []Sample
 	from    time.Time // of the sample that is being made
@@ -35,8 +35,8 @@ func (b *busy) look(now time.Time, others float64, own time.Duration) {
 	gap, used := now.Sub(b.last), own-b.own
 	first := b.last.IsZero()
 	b.last, b.own = now, own
-	if from := now.Truncate(sampleEvery); !from.Equal(b.from) {
-		b.end()
+	if from := now.Truncate(sampleEvery); !from.Equal(b.from.Truncate(sampleEvery)) {
+		b.end(now)
 		b.from = from
 	}
 	if first || gap <= 0 || gap > maxGap || !(others >= 0) {
@@ -47,11 +47,14 @@ func (b *busy) look(now time.Time, others float64, own time.Duration) {
 	b.ours += max(0, used)
 }
 
-// end makes a sample of what was seen since the last.
-func (b *busy) end() {
+// end makes a sample of what was seen since the last, and keeps only the samples of the day before now.
+func (b *busy) end(now time.Time) {
 	if b.seen > 0 {
 		s := Sample{From: b.from, Others: b.others / b.seen.Seconds(), Ours: b.ours.Seconds() / b.seen.Seconds()}
-		b.samples = append(slices.Clone(b.samples[max(0, len(b.samples)+1-maxSamples):]), s)
+		b.samples = append(b.samples, s)
 	}
+	b.samples = slices.DeleteFunc(b.samples, func(s Sample) bool {
+		return s.From.After(now) || s.From.Before(now.Truncate(sampleEvery).Add(-historyAge))
+	})
 	b.seen, b.others, b.ours = 0, 0, 0
 }

@@ -100,6 +100,17 @@ type Decision struct {
 	Until  time.Time // when it changes by itself, as far as that is known; zero: it is not
 	// Input is when the owner's input was that made the owner be here; zero: it was none, or is known already.
 	Input time.Time
+
+	machineCores int
+	cause        string // the part of Why after the cores, while work may run
+}
+
+// WhyUsing returns Why for work that runs on this many cores, which may be fewer than it is allowed.
+func (d Decision) WhyUsing(cores int) string {
+	if d.machineCores == 1 {
+		return fmt.Sprintf("%d of 1 core: %s", cores, d.cause)
+	}
+	return fmt.Sprintf("%d of %d cores: %s", cores, d.machineCores, d.cause)
 }
 
 // Mode returns what becomes of work.
@@ -161,12 +172,13 @@ func Decide(in Input, s State) (Decision, State) {
 	if !ruleHolds(rules, RulePresenting) { // Transfers continue without cores, and must not disturb a call.
 		use = p.InUse.Least(p.Away, in.Cores)
 	}
-	d := Decision{Cores: cores, Disk: use.DiskWrite, Network: use.Network, Kept: p.Disk, Rules: rules, Input: who.input}
+	d := Decision{Cores: cores, Disk: use.DiskWrite, Network: use.Network, Kept: p.Disk, Rules: rules, Input: who.input, machineCores: in.Cores}
 	if first := slices.IndexFunc(rules, func(r Rule) bool { return !r.Holds }); first >= 0 {
 		d.Cores = 0
 		d.Why, d.Reason = sentence(rules[first]), rules[first].short()
 	} else {
-		d.Why, d.Reason = s.working(in, who, cores, most)
+		d.cause, d.Reason = s.working(in, who, cores, most)
+		d.Why = d.WhyUsing(cores)
 	}
 	d.HighestNetwork = p.Away.Network
 	d.FullSpeed = !who.here && !in.Seen.Power.Value.Battery
@@ -201,7 +213,8 @@ func decideAlone(in Input, s State) (Decision, State) {
 	d.FullSpeed, d.HighestNetwork = true, policy.Unlimited
 	pause := pauseRule(in)
 	d.Rules = []Rule{pause}
-	d.Why, d.Reason = fmt.Sprintf("%d cores: this machine has no owner", in.Most), "no owner"
+	d.machineCores, d.cause = max(in.Cores, in.Most), "this machine has no owner"
+	d.Why, d.Reason = d.WhyUsing(in.Most), "no owner"
 	if !pause.Holds {
 		d.Cores, d.Why, d.Reason, d.Until = 0, sentence(pause), pause.Text, in.Command.Until
 	}
@@ -407,9 +420,9 @@ func (s *State) until(in Input, p policy.Values, who presence, rules []Rule) tim
 }
 
 // working says what runs and why so much.
-func (s *State) working(in Input, who presence, cores, most int) (why, reason string) {
+func (s *State) working(in Input, who presence, cores, most int) (text, reason string) {
 	reason = "nobody uses this PC"
-	text := "nobody has used this PC for " + span(who.since)
+	text = "nobody has used this PC for " + span(who.since)
 	switch {
 	case cores < most:
 		text, reason = s.others(in), "other programs use the processor"
@@ -420,7 +433,7 @@ func (s *State) working(in Input, who presence, cores, most int) (why, reason st
 	case who.nobody:
 		text = "nobody is logged in"
 	}
-	return fmt.Sprintf("%d of %d cores: %s", cores, in.Cores, text), reason
+	return text, reason
 }
 
 // others says what others use that leaves no more cores.
@@ -436,14 +449,15 @@ func sentence(r Rule) string {
 	if r.Name == RulePause {
 		return strings.ToUpper(r.Text[:1]) + r.Text[1:]
 	}
-	return waitingPrefix + r.Text
+	return WaitingPrefix + r.Text
 }
 
-const waitingPrefix = "Waiting: "
+// WaitingPrefix begins the reason of an agent that runs nothing and is not paused.
+const WaitingPrefix = "Waiting: "
 
 // WithoutState shortens a Decision.Why for a page that already shows the state.
 func WithoutState(why string) string {
-	if text, found := strings.CutPrefix(why, waitingPrefix); found && text != "" {
+	if text, found := strings.CutPrefix(why, WaitingPrefix); found && text != "" {
 		return strings.ToUpper(text[:1]) + text[1:]
 	}
 	return why

@@ -403,7 +403,7 @@ func TestNoPolicyNoCores(t *testing.T) {
 func TestNoOwner(t *testing.T) {
 	in := Input{Now: morning, Cores: 2, Most: 4, NoOwner: true}
 	d, s := Decide(in, State{})
-	if d.Cores != 4 || d.GiveBack || d.Why != "4 cores: this machine has no owner" || d.Memory == 0 || d.Network == 0 {
+	if d.Cores != 4 || d.GiveBack || d.Why != "4 of 4 cores: this machine has no owner" || d.Memory == 0 || d.Network == 0 {
 		t.Errorf("%+v", d)
 	}
 	in.Command = Command{Paused: true}

@@ -22,7 +22,7 @@ const (
 )
 
 // Files are what is kept in the state folder, for who removes it.
-func Files() []string { return []string{figuresFile, pauseFile} }
+func Files() []string { return []string{figuresFile, pauseFile, lastDayFile} }
 
 // Disturbance is a way in which the owner may have noticed us.
 type Disturbance string
@@ -79,9 +79,8 @@ func (f *Figures) Harvest(at time.Time) (today, month time.Duration) {
 	return f.Days[at.Format(time.DateOnly)], month
 }
 
-// ended counts a unit that ended well.
-func (f *Figures) ended(cpu time.Duration, at time.Time) {
-	f.Units++
+// addUseful counts the CPU time of useful work.
+func (f *Figures) addUseful(cpu time.Duration, at time.Time) {
 	if cpu <= 0 {
 		return
 	}

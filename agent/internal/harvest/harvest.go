@@ -3,6 +3,8 @@ package harvest
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -161,9 +163,12 @@ func New(o Options) (*Harvest, error) {
 	return h, nil
 }
 
-// Run decides until ctx ends, then saves the figures. It returns an error only if that fails. What was applied last
-// stays: whoever ends Run ends the work, too.
+// Run decides until ctx ends, then saves the figures and the last day. It returns an error only if that fails. What was applied
+// last stays: whoever ends Run ends the work, too.
 func (h *Harvest) Run(ctx context.Context) error {
+	if err := h.restoreLastDay(time.Now()); err != nil {
+		h.o.Log.Warn("cannot restore the last day's decisions", "err", err)
+	}
 	var changed <-chan struct{}
 	if h.o.Signals != nil {
 		changed = h.o.Signals.Changed()
@@ -174,7 +179,7 @@ func (h *Harvest) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			h.saving.Wait()
-			return h.save(time.Now())
+			return errors.Join(h.SaveFigures(time.Now()), h.saveLastDay(time.Now()))
 		case <-changed:
 		case <-h.woken:
 		case <-timer.C:
@@ -210,7 +215,7 @@ func (h *Harvest) step(now time.Time) time.Duration {
 	h.setAwake(h.night.held, now)
 	if due { // the owner may come back meanwhile
 		h.saving.Go(func() {
-			if err := h.save(now); err != nil {
+			if err := h.SaveFigures(now); err != nil {
 				h.o.Log.Warn("cannot save the owner's statistics", "err", err)
 			}
 			h.mu.Lock()
@@ -254,7 +259,7 @@ func (h *Harvest) policy(now time.Time) *policy.Values {
 	h.wrong = err
 	h.mu.Unlock()
 	if news {
-		h.o.Log.Warn("the policy has errors; the last valid one applies", "err", err)
+		h.o.Log.Warn("the policy has errors", "err", err, "last_valid_applies", p != nil)
 	}
 	if p == nil {
 		return nil
@@ -323,8 +328,8 @@ func (h *Harvest) tell(d Decision, now time.Time) {
 	}
 }
 
-// save writes the figures if they changed.
-func (h *Harvest) save(now time.Time) error {
+// SaveFigures writes the figures if they changed. Call it after Run for units that ended later.
+func (h *Harvest) SaveFigures(now time.Time) error {
 	h.mu.Lock()
 	if !h.changed {
 		h.mu.Unlock()
@@ -389,7 +394,15 @@ func (h *Harvest) say(c Command) error {
 	h.mu.Lock()
 	c = h.command // of two callers at a time the later one is kept, too
 	h.mu.Unlock()
-	return h.write(pauseFile, c)
+	if err := h.write(pauseFile, c); err != nil {
+		return fmt.Errorf("the change applies now, but only until the agent restarts, because it cannot be saved: %w", err)
+	}
+	return nil
+}
+
+// Redecide waits until Status reflects all earlier commands and changes of the policy.
+func (h *Harvest) Redecide(ctx context.Context) error {
+	return h.call(ctx, func() { h.step(time.Now()) })
 }
 
 // SetPolicy sets a key of the owner's layer of the policy, as a file has it, or takes it out for nil. It holds at once. The
@@ -412,8 +425,17 @@ func (h *Harvest) Ended(cpu time.Duration, failed bool) {
 	if failed {
 		h.figures.Failed++
 	} else {
-		h.figures.ended(cpu, time.Now())
+		h.figures.Units++
+		h.figures.addUseful(cpu, time.Now())
 	}
+	h.changed = true
+}
+
+// Checkpointed counts the CPU time that an interrupted unit has left in a checkpoint, from which any PC can resume.
+func (h *Harvest) Checkpointed(cpu time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.figures.addUseful(cpu, time.Now())
 	h.changed = true
 }
 

@@ -652,7 +652,7 @@ func TestHistogram(t *testing.T) {
 func TestFiguresForgetOldDays(t *testing.T) {
 	var f Figures
 	for i := range 200 {
-		f.ended(time.Second, morning.AddDate(0, 0, i-199))
+		f.addUseful(time.Second, morning.AddDate(0, 0, i-199))
 	}
 	today, month := f.Harvest(morning)
 	if len(f.Days) != keepDays+1 || today != time.Second || month != 26*time.Second {
@@ -736,9 +736,15 @@ func TestSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, t.TempDir(), true)
 		b.stop()
+		state, err := os.OpenRoot(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer state.Close()
+		b.o.State, b.write = state, func(string, any) error { return nil }
 		began := time.Now()
 		b.o.OwnCPU = func() time.Duration { return time.Since(began) * 2 }
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour+time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour-time.Second)
 		defer cancel()
 		if err := b.Run(ctx); err != nil {
 			t.Error(err)
@@ -758,7 +764,7 @@ func TestSamples(t *testing.T) {
 		b.look(morning.Add(time.Duration(i)*sampleEvery), 1, 0)
 		b.look(morning.Add(time.Duration(i)*sampleEvery+time.Second), 1, 0)
 	}
-	if len(b.samples) != maxSamples || b.samples[0].Others != 1 || b.samples[0].Ours != 0 {
+	if len(b.samples) != int(historyAge/sampleEvery) || b.samples[0].Others != 1 || b.samples[0].Ours != 0 {
 		t.Errorf("%d samples, the oldest is %+v", len(b.samples), b.samples[0])
 	}
 }

@@ -14,10 +14,10 @@ const (
 
 // Entry is what was decided from a time on.
 type Entry struct {
-	From   time.Time
-	Mode   Mode
-	Cores  int
-	Reason string
+	From   time.Time `json:"from"`
+	Mode   Mode      `json:"mode"`
+	Cores  int       `json:"cores"`
+	Reason string    `json:"reason"`
 }
 
 // history is the last day's decisions, the oldest first, equal ones in a row as one.

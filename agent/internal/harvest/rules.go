@@ -44,7 +44,7 @@ func (s *State) rules(in Input, p policy.Values, known bool, who presence, most 
 	settled := Rule{Name: RuleSettled, Holds: !in.Now.Before(end), Text: "nothing stopped work lately"}
 	if !settled.Holds {
 		settled.brief = "waits after: " + cause
-		settled.Text = fmt.Sprintf("waits %s more after: %s", span(end.Sub(in.Now)), cause)
+		settled.Text = fmt.Sprintf("waits %s more after: %s", span(max(time.Second, end.Sub(in.Now))), cause)
 	}
 	return append(rules, settled)
 }
@@ -54,7 +54,7 @@ func pauseRule(in Input) Rule {
 	if !r.Holds {
 		r.Text = "paused by the owner"
 		if !in.Command.Until.IsZero() {
-			r.Text += " until " + clock(in.Command.Until, in.Now)
+			r.Text += " until " + Clock(in.Command.Until, in.Now)
 		}
 	}
 	return r
@@ -167,7 +167,7 @@ func hoursRule(in Input, p policy.Values) Rule {
 	}
 	r.Text = "outside the policy's hours"
 	if next := p.Hours.Next(in.Now); !next.IsZero() {
-		r.Text += ", until " + clock(next, in.Now)
+		r.Text += ", until " + Clock(next, in.Now)
 	}
 	return r
 }
@@ -223,8 +223,8 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d h", d/time.Hour)
 }
 
-// clock writes a time of day, with the day where that is another one.
-func clock(at, now time.Time) string {
+// Clock writes a time of day, with the day where that is another one.
+func Clock(at, now time.Time) string {
 	at = at.In(now.Location())
 	y1, m1, d1 := at.Date()
 	if y2, m2, d2 := now.Date(); y1 == y2 && m1 == m2 && d1 == d2 {

@@ -86,7 +86,7 @@ func (h *Harvest) suspend() {
 	now := time.Now()
 	h.night.suspended, h.night.held = true, false
 	d := h.Status().Decision
-	d.Cores, d.Input, d.Until, d.Why, d.Reason = 0, time.Time{}, time.Time{}, waitingPrefix+"the PC is going to sleep", "asleep"
+	d.Cores, d.Input, d.Until, d.Why, d.Reason = 0, time.Time{}, time.Time{}, WaitingPrefix+"the PC is going to sleep", "asleep"
 	d.GiveBack = h.state.keep(0, true, 0, now)
 	h.apply(d, h.input.Policy)
 	h.tell(d, now)

@@ -10,8 +10,10 @@ package local
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -92,6 +94,17 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 // The socket lies in a folder that only this user, or root, can write to; it is made where it is missing. On Windows
 // the path is the name of a pipe. Serve it with NewServer: others do not learn who calls.
 func Listen(path string) (net.Listener, error) { return listen(path) }
+
+// Listens reports whether a process has the socket at a path open, even if it hangs.
+func Listens(path string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	conn, err := dial(ctx, path)
+	if err != nil { // A hung process accepts nothing: a pipe then times out, and a socket's queue fills up.
+		return ctx.Err() != nil || errors.Is(err, syscall.EAGAIN)
+	}
+	return conn.Close() == nil
+}
 
 // IsService reports whether the agent with a state folder listens where every program looks.
 func IsService(state string) bool { return DefaultPath(state) == servicePath }

@@ -30,8 +30,8 @@ type Options struct {
 	Class   peer.Class
 	Cores   int // those that the agent was given
 	Harvest *harvest.Harvest
-	// Work adds what runs and why slots are free.
-	Work    func(ctx context.Context, to *gridv1.AgentStatus)
+	// Work adds what runs and why slots are free. It returns the cores in use, and whether no job needs this PC.
+	Work    func(ctx context.Context, to *gridv1.AgentStatus) (busyCores int, outOfWork bool)
 	History *History
 	Yields  func() string // how work is stopped and held down here; nil: nobody says
 	Sandbox func() string // which kinds of job can run; optional
@@ -56,17 +56,17 @@ func Tomorrow(now time.Time) time.Time {
 func (o *Owner) Look(ctx context.Context) *gridv1.LookReply {
 	s := o.o.Harvest.Status()
 	work := &gridv1.AgentStatus{}
-	o.o.Work(ctx, work)
+	busyCores, outOfWork := o.o.Work(ctx, work)
 	r := &gridv1.LookReply{
 		Grid: o.o.Grid, Class: o.o.Class.String(), Cores: uint32(s.Decision.Cores), OfCores: uint32(o.o.Cores),
 		SinceMs: ms(s.Since), UntilMs: ms(s.Decision.Until), Running: work.GetRunning(), Idle: work.GetIdle(),
 		TodayMs: uint64(s.Today.Milliseconds()), MonthMs: uint64(s.Month.Milliseconds()),
-		Metrics: o.o.Metrics, Detect: times(&s.Figures.Detect), Stop: times(&s.Figures.Stop), Sum: times(&s.Figures.Sum),
+		PolicyWrong: policyError(s), Metrics: o.o.Metrics, Detect: times(&s.Figures.Detect), Stop: times(&s.Figures.Stop), Sum: times(&s.Figures.Sum),
 	}
-	r.State, r.Why = state(s, work)
+	r.State, r.Why = state(s, work.GetIdle(), busyCores, outOfWork)
 	if s.Paused {
 		r.Pause = &gridv1.OwnerPause{UntilMs: ms(s.Command.Until), Stopped: s.Command.Drop}
-		r.UntilMs = r.Pause.UntilMs
+		r.Cores, r.UntilMs = 0, r.Pause.UntilMs
 	}
 	for _, rule := range s.Decision.Rules {
 		r.Rules = append(r.Rules, &gridv1.OwnerRule{Name: rule.Name, Holds: rule.Holds, Text: rule.Text})
@@ -82,10 +82,18 @@ func (o *Owner) Look(ctx context.Context) *gridv1.LookReply {
 	if o.o.Yields != nil {
 		r.Yields = o.o.Yields()
 	}
-	if s.Wrong != nil {
-		r.PolicyWrong = cut(s.Wrong.Error())
-	}
 	return r
+}
+
+// policyError returns the errors of the policy's files with their consequence, or "".
+func policyError(s harvest.Status) string {
+	switch {
+	case s.Wrong == nil:
+		return ""
+	case s.Policy == nil:
+		return cut("nothing runs until this is fixed: " + s.Wrong.Error())
+	}
+	return cut("the last valid policy applies until this is fixed: " + s.Wrong.Error())
 }
 
 // FrozenMemory returns the bytes of memory that frozen work holds.
@@ -104,7 +112,7 @@ const (
 )
 
 // state says in a word and a sentence what the agent does.
-func state(s harvest.Status, work *gridv1.AgentStatus) (word, why string) {
+func state(s harvest.Status, idle []string, busyCores int, outOfWork bool) (word, why string) {
 	why = s.Decision.Why
 	switch {
 	case s.Paused && s.Decision.Cores > 0: // the loop has not looked since
@@ -113,10 +121,12 @@ func state(s harvest.Status, work *gridv1.AgentStatus) (word, why string) {
 		return Paused, why
 	case why == "":
 		return Waiting, "The agent starts just now"
-	case s.Decision.Cores > 0 && len(work.GetRunning()) > 0:
-		return Working, why
-	case s.Decision.Cores > 0 && len(work.GetIdle()) > 0:
-		return Waiting, "Nothing to do: " + work.GetIdle()[0]
+	case s.Decision.Cores > 0 && busyCores > 0:
+		return Working, s.Decision.WhyUsing(busyCores)
+	case s.Decision.Cores > 0 && outOfWork:
+		return Waiting, "Nothing to do: " + idle[0]
+	case s.Decision.Cores > 0 && len(idle) > 0 && idle[0] != why:
+		return Waiting, harvest.WaitingPrefix + idle[0]
 	}
 	return Waiting, why
 }
@@ -144,6 +154,12 @@ func (o *Owner) Resume() (bool, error) {
 	return paused, o.o.Harvest.Resume()
 }
 
+// Redecide waits until Look reflects all earlier changes.
+func (o *Owner) Redecide(ctx context.Context) error { return o.o.Harvest.Redecide(ctx) }
+
+// ValidPolicy returns the policy in effect, or nil if there is none.
+func (o *Owner) ValidPolicy() *policy.Policy { return o.o.Harvest.Status().Policy }
+
 // Samples tells what the last day's processor time was used for, and how many cores the PC has.
 func (o *Owner) Samples() ([]harvest.Sample, int) { return o.o.Harvest.Samples(), runtime.NumCPU() }
 
@@ -158,10 +174,7 @@ func (o *Owner) Looked(who, what string) { o.o.History.Looked(who, what) }
 // Policy tells what counts and who says it.
 func (o *Owner) Policy() *gridv1.PolicyReply {
 	s := o.o.Harvest.Status()
-	r := &gridv1.PolicyReply{}
-	if s.Wrong != nil {
-		r.Wrong = cut(s.Wrong.Error())
-	}
+	r := &gridv1.PolicyReply{Wrong: policyError(s)}
 	if s.Policy == nil {
 		return r
 	}
@@ -186,10 +199,8 @@ func (o *Owner) SetPolicy(key string, value *string) (*gridv1.SetPolicyReply, er
 	if err := o.o.Harvest.SetPolicy(key, value); err != nil {
 		return nil, err
 	}
-	s, r := o.o.Harvest.Status(), &gridv1.SetPolicyReply{}
-	if s.Wrong != nil {
-		r.Wrong = cut(s.Wrong.Error())
-	}
+	s := o.o.Harvest.Status()
+	r := &gridv1.SetPolicyReply{Wrong: policyError(s)}
 	if s.Policy != nil {
 		if v, ok := s.Policy.Setting(key); ok {
 			r.Setting = settingOf(v)

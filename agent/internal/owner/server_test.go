@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"os"
@@ -65,7 +66,10 @@ func newPC(t *testing.T, machine string) *pc {
 	p := &pc{harvest: h, work: &gridv1.AgentStatus{Slots: 4}}
 	o := New(Options{
 		Grid: "testgrid", Class: peer.Office, Cores: 4, Harvest: h, History: openHistory(t, dir), Yields: func() string { return "by hand" },
-		Work: func(_ context.Context, to *gridv1.AgentStatus) { to.Running, to.Idle = p.work.Running, p.work.Idle },
+		Work: func(_ context.Context, to *gridv1.AgentStatus) (int, bool) {
+			to.Running, to.Idle = p.work.Running, p.work.Idle
+			return len(to.Running), slices.Contains(to.Idle, "no live job is known here")
+		},
 	})
 	p.Server = NewServer(o, func() string { return "http://127.0.0.1:1/" })
 	return p
@@ -178,11 +182,16 @@ func TestLook(t *testing.T) {
 		if r := p.look(t); r.GetState() != Waiting || r.GetWhy() != "Nothing to do: no live job is known here" || r.GetCores() != 4 || r.GetOfCores() != 4 {
 			t.Errorf("with no job: %v", r)
 		}
+		p.work.Idle = []string{"preparing the program of job tour"}
+		if r := p.look(t); r.GetWhy() != "Waiting: preparing the program of job tour" {
+			t.Errorf("with a job that is about to start: %q", r.GetWhy())
+		}
 		p.work.Running, p.work.Idle = []*gridv1.RunningUnit{{Name: "tour"}}, nil
 		p.harvest.Working(true)
-		p.harvest.Ended(90*time.Second, false)
+		p.harvest.Ended(60*time.Second, false)
+		p.harvest.Checkpointed(30 * time.Second)
 		r := p.look(t)
-		if r.GetState() != Working || !strings.HasPrefix(r.GetWhy(), "4 of 4 cores: ") || len(r.GetRules()) < 10 || r.GetTodayMs() != 90_000 {
+		if r.GetState() != Working || !strings.HasPrefix(r.GetWhy(), "1 of 4 cores: ") || len(r.GetRules()) < 10 || r.GetTodayMs() != 90_000 {
 			t.Errorf("at work: %v", r)
 		}
 		if r.GetGrid() != "testgrid" || r.GetClass() != "office" || r.GetYields() != "by hand" {
@@ -312,4 +321,18 @@ func TestPolicyTellsWhatIsWrong(t *testing.T) {
 	if err != nil || !strings.Contains(r.GetWrong(), "machine.yaml:1") || len(r.GetSettings()) != 0 {
 		t.Errorf("policy %v, %v", r, err)
 	}
+}
+
+func TestAPausedPCOffersNoCoresBeforeTheNextDecision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPC(t, "")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := errors.Join(p.harvest.Run(ctx), p.owner.Pause(time.Time{})); err != nil {
+			t.Fatal(err)
+		}
+		if r := p.look(t); r.GetState() != Paused || r.GetCores() != 0 {
+			t.Errorf("%s, with %d cores", r.GetState(), r.GetCores())
+		}
+	})
 }

@@ -1,10 +1,13 @@
-// Package panel is the owner's page: what the agent does on this PC and why, with buttons to pause and stop it, the last
-// day, history and policy. It is served on loopback only, rendered here, and needs no script.
+// Package panel is the owner's page: what the agent does on this PC and why, with buttons to pause and stop it, settings,
+// the last day, history and policy. It is served on loopback only, rendered here, and needs no script.
 //
 // It promises: nobody sees or does anything without a ticket, which only the agent's local socket gives (`gridagent
 // panel`) and which turns into a cookie that other sites cannot use; a request whose Host is another name is refused,
 // so that no site's name can be pointed here; whatever changes something needs a word that only the page has. The page
 // loads nothing from elsewhere.
+//
+// Browsers send a host's cookies to all its ports. The page and its cookie therefore have a secret path, so that a program
+// on another port, such as the one that a tab of an earlier run still polls, never gets the cookie.
 package panel
 
 import (
@@ -17,13 +20,17 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/netutil"
 
 	"idlegrid/agent/internal/harvest"
+	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/owner"
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/program"
@@ -43,6 +50,8 @@ const (
 	maxForm = 4 << 10
 	// jobsShown is how many past jobs the page lists.
 	jobsShown = 20
+	// redecideTimeout bounds how long a click waits for its effect.
+	redecideTimeout = 3 * time.Second
 )
 
 // Owner is what the page asks and tells; see owner.Owner.
@@ -53,6 +62,9 @@ type Owner interface {
 	Samples() ([]harvest.Sample, int)
 	History(limit, skip int) (*gridv1.HistoryReply, error)
 	Policy() *gridv1.PolicyReply
+	ValidPolicy() *policy.Policy
+	SetPolicy(key string, value *string) (*gridv1.SetPolicyReply, error)
+	Redecide(ctx context.Context) error
 	Pause(until time.Time) error
 	StopJobs(until time.Time) error
 	Resume() (bool, error)
@@ -63,7 +75,6 @@ type Owner interface {
 type Options struct {
 	Owner Owner
 	State *os.Root // the state folder
-	Port  int      // 0: the system chooses
 	Zone  func() *time.Location
 	Log   *slog.Logger
 	// Organisation returns who runs the grid, or "" if that is unknown.
@@ -77,22 +88,31 @@ type Panel struct {
 	host     string // that requests have to name
 	cookie   string // its name: other programs on this PC have cookies of their own at other ports
 	session  string // its value, as long as the agent runs
+	path     string // of the page and its cookie, with a slash at both ends
 	form     string // the word in every form
+
+	failed atomic.Pointer[failure]
 
 	mu      sync.Mutex // guards tickets
 	tickets map[string]time.Time
 }
 
+// failure is a click that failed. It is shown once, on the page to which the click is redirected, so that a reload repeats nothing.
+type failure struct {
+	message string
+	form    url.Values
+}
+
 // New listens on loopback. Serve it with Run.
 func New(o Options) (*Panel, error) {
-	l, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", o.Port))
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "open the owner's page: %w", err), "another program may have the port")
+		return nil, jobs.Errorf(jobs.Unavailable, "open the owner's page: %w", err)
 	}
 	port := l.Addr().(*net.TCPAddr).Port
 	return &Panel{
 		o: o, listener: l, host: l.Addr().String(), cookie: fmt.Sprintf("idlegrid_%d", port),
-		session: rand.Text(), form: rand.Text(), tickets: map[string]time.Time{},
+		session: rand.Text(), path: "/" + rand.Text() + "/", form: rand.Text(), tickets: map[string]time.Time{},
 	}, nil
 }
 
@@ -139,12 +159,13 @@ func (p *Panel) redeem(ticket string) bool {
 func (p *Panel) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", p.enter)
+	mux.HandleFunc("GET "+p.path+"{$}", p.show)
 	mux.HandleFunc("GET /style.css", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "style.css") })
 	mux.HandleFunc("GET /refresh.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "refresh.js") })
 	for name, do := range map[string]func(*http.Request) error{
-		"pause": p.pause, "resume": p.resume, "stop": p.stop, "seen": p.seen,
+		"pause": p.pause, "resume": p.resume, "stop": p.stop, "seen": p.seen, "set": p.set,
 	} {
-		mux.HandleFunc("POST /"+name, p.change(do))
+		mux.HandleFunc("POST "+p.path+name, p.change(do))
 	}
 	return p.guard(mux)
 }
@@ -174,27 +195,19 @@ func (p *Panel) in(r *http.Request) bool {
 
 func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-const closed = "This page opens with a ticket: run `gridagent panel` in your session on this PC.\n"
+const closed = "This link was used already, or has expired. Open Idle grid in the Start or applications menu, or run `gridagent panel`."
 
-// enter shows the page, and turns a ticket into a cookie first, so that it stays in no address.
+// enter turns a ticket into a cookie.
 func (p *Panel) enter(w http.ResponseWriter, r *http.Request) {
-	if ticket := r.URL.Query().Get("ticket"); ticket != "" {
-		if !p.redeem(ticket) && !p.in(r) {
-			http.Error(w, "The ticket was used already, or has expired. "+closed, http.StatusForbidden)
-			return
-		}
-		http.SetCookie(w, &http.Cookie{ //nolint:gosec // On loopback there is no TLS that Secure could ask for.
-			Name: p.cookie, Value: p.session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		})
-		p.o.Owner.Looked("the page on this PC", "Panel")
-		http.Redirect(w, r, "/", http.StatusSeeOther)
-		return
-	}
-	if !p.in(r) {
+	if !p.redeem(r.URL.Query().Get("ticket")) {
 		http.Error(w, closed, http.StatusForbidden)
 		return
 	}
-	p.show(w, r, http.StatusOK, "")
+	http.SetCookie(w, &http.Cookie{ //nolint:gosec // On loopback there is no TLS that Secure could ask for.
+		Name: p.cookie, Value: p.session, Path: p.path, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+	})
+	p.o.Owner.Looked("the page on this PC", "Panel")
+	http.Redirect(w, r, p.path, http.StatusSeeOther)
 }
 
 // change does what a button says and shows the page again.
@@ -207,16 +220,27 @@ func (p *Panel) change(do func(*http.Request) error) http.HandlerFunc {
 		case err != nil:
 			http.Error(w, "the form cannot be read", http.StatusBadRequest)
 		case !same(r.PostForm.Get("form"), p.form):
-			http.Error(w, "The agent has restarted. Go back, reload the page and try again.", http.StatusForbidden)
+			http.Error(w, "the form is not from this page", http.StatusForbidden)
 		default:
-			if err := do(r); err != nil {
-				p.o.Log.Warn("cannot carry out the owner's request from the panel", "err", err)
-				p.show(w, r, http.StatusInternalServerError, err.Error())
-				return
-			}
-			http.Redirect(w, r, "/", http.StatusSeeOther)
+			http.Redirect(w, r, p.carryOut(r, do), http.StatusSeeOther)
 		}
 	}
+}
+
+// carryOut does what a button says, waits for the effect, and returns the address of the page that shows it.
+func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
+	err := do(r)
+	ctx, cancel := context.WithTimeout(r.Context(), redecideTimeout)
+	defer cancel()
+	if err := p.o.Owner.Redecide(ctx); err != nil {
+		p.o.Log.Warn("the panel may show the state before the owner's request", "err", err)
+	}
+	if err == nil {
+		return p.path
+	}
+	p.o.Log.Warn("the owner's request from the panel failed", "err", err)
+	p.failed.Store(&failure{strings.TrimSpace(capitalize(err.Error()) + ". " + capitalize(jobs.HintOf(err))), r.PostForm})
+	return p.path + "?failed"
 }
 
 func (p *Panel) pause(r *http.Request) error {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/harvest"
+	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/owner"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -30,19 +31,21 @@ func TestMain(m *testing.M) {
 
 // fakeOwner says what the test wants and notes what it is told.
 type fakeOwner struct {
-	look    *gridv1.LookReply
-	samples []harvest.Sample
-	history *gridv1.HistoryReply
-	policy  *gridv1.PolicyReply
-	frozen  uint64
-	fails   error
+	look      *gridv1.LookReply
+	samples   []harvest.Sample
+	history   *gridv1.HistoryReply
+	policy    *gridv1.PolicyReply
+	frozen    uint64
+	decisions []*gridv1.OwnerDecision
+	hours     policy.Hours
+	fails     error
 
 	told []string
 }
 
 func (f *fakeOwner) Look(context.Context) *gridv1.LookReply { return f.look }
 func (f *fakeOwner) FrozenMemory() uint64                   { return f.frozen }
-func (f *fakeOwner) Why() *gridv1.WhyReply                  { return &gridv1.WhyReply{Decisions: decisions()} }
+func (f *fakeOwner) Why() *gridv1.WhyReply                  { return &gridv1.WhyReply{Decisions: f.decisions} }
 func (f *fakeOwner) Samples() ([]harvest.Sample, int)       { return f.samples, 8 }
 func (f *fakeOwner) Policy() *gridv1.PolicyReply            { return f.policy }
 func (f *fakeOwner) Looked(who, _ string)                   { f.told = append(f.told, "looked: "+who) }
@@ -51,6 +54,16 @@ func (f *fakeOwner) Pause(until time.Time) error            { return f.tell("pau
 
 func (f *fakeOwner) StopJobs(until time.Time) error                 { return f.tell("stop " + words(until)) }
 func (f *fakeOwner) History(_, _ int) (*gridv1.HistoryReply, error) { return f.history, nil }
+
+func (f *fakeOwner) Redecide(context.Context) error { return nil }
+
+func (f *fakeOwner) ValidPolicy() *policy.Policy {
+	return &policy.Policy{Values: policy.Values{Hours: f.hours}}
+}
+
+func (f *fakeOwner) SetPolicy(key string, _ *string) (*gridv1.SetPolicyReply, error) {
+	return &gridv1.SetPolicyReply{}, f.tell("set " + key)
+}
 
 func (f *fakeOwner) tell(what string) error {
 	f.told = append(f.told, what)
@@ -66,6 +79,7 @@ func words(until time.Time) string {
 
 func decisions() []*gridv1.OwnerDecision {
 	return []*gridv1.OwnerDecision{
+		{FromMs: time.Now().Add(-25 * time.Hour).UnixMilli(), Mode: "run", Cores: 1, Why: "nobody uses this PC"},
 		{FromMs: time.Now().Add(-time.Hour).UnixMilli(), Mode: "freeze", Why: "in use"},
 		{FromMs: time.Now().Add(-time.Minute).UnixMilli(), Mode: "run", Cores: 7, Why: "nobody uses this PC"},
 	}
@@ -75,6 +89,7 @@ func decisions() []*gridv1.OwnerDecision {
 func working(now time.Time) *fakeOwner {
 	done := 0.42
 	f := &fakeOwner{
+		decisions: decisions(),
 		look: &gridv1.LookReply{
 			Grid: "grid.example.org:7745 (root 0123abcd)", Class: "office", State: "working", Why: "7 of 8 cores: nobody has used this PC for 12 min", SinceMs: now.Add(-7 * time.Minute).UnixMilli(),
 			Cores: 7, OfCores: 8, TodayMs: 162_000_000, MonthMs: 3_240_000_000, Yields: "cgroup2 freeze, cpu.idle",
@@ -97,7 +112,10 @@ func working(now time.Time) *fakeOwner {
 		},
 		policy: &gridv1.PolicyReply{Settings: []*gridv1.OwnerSetting{
 			{Key: "idle", Value: "5m", Layer: "built in"},
-			{Key: "away.cores", Value: "all", Layer: "machine", File: "/etc/idlegrid/policy.yaml", Line: 3, Locked: true},
+			{Key: "away.cores", Value: "7", Layer: "machine", File: "/etc/idlegrid/policy.yaml", Line: 3, Locked: true},
+			{Key: "hours", Value: "{}", Layer: "built in"},
+			{Key: "keep_awake", Value: "false", Layer: "owner"},
+			{Key: "wake", Value: "true", Layer: "setup"},
 		}},
 	}
 	for at := now.Add(-24 * time.Hour).Truncate(10 * time.Minute); at.Before(now); at = at.Add(10 * time.Minute) {
@@ -132,7 +150,7 @@ func waiting(time.Time) *fakeOwner {
 			Grid: "root 0123abcd", Class: "laptop", State: "waiting", Why: "Waiting: keyboard or mouse used 40 s ago; work waits 5 min from then", OfCores: 8,
 			Idle: []string{"job <b>zoom</b> is refused here: by its name"},
 		},
-		history: &gridv1.HistoryReply{}, policy: &gridv1.PolicyReply{Wrong: "owner.yaml:3:7: idle: is the text \"never\"", Warnings: []string{"a warning"}},
+		history: &gridv1.HistoryReply{}, policy: &gridv1.PolicyReply{Wrong: "nothing runs until this is fixed: owner.yaml:3:7: idle: is the text \"never\"", Warnings: []string{"a warning"}},
 	}
 }
 
@@ -181,11 +199,11 @@ func TestGolden(t *testing.T) {
 				time.Sleep(time.Until(time.Date(2026, 11, 26, 19, 42, 0, 0, time.Local)))
 				p := newPanel(t, pc(time.Now()))
 				if name == "paused" { // once somebody has read what this is
-					if w := ask(p, "/seen", url.Values{"form": {p.form}}, nil); w.Code != http.StatusSeeOther {
+					if w := ask(p, p.path+"seen", url.Values{"form": {p.form}}, nil); w.Code != http.StatusSeeOther {
 						t.Fatalf("seen: %d", w.Code)
 					}
 				}
-				w := ask(p, "/", nil, nil)
+				w := ask(p, p.path, nil, nil)
 				got := strings.NewReplacer(p.form, "FORM", harvest.LateAfterText(), "250 ms").Replace(w.Body.String())
 				file := filepath.Join("testdata", name+".html")
 				if *update {
@@ -209,20 +227,23 @@ func TestEntering(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := working(time.Now())
 		p := newPanel(t, f)
-		if w := ask(p, "/", nil, noCookie); w.Code != http.StatusForbidden || strings.Contains(w.Body.String(), "tour") {
+		if w := ask(p, p.path, nil, noCookie); w.Code != http.StatusForbidden || strings.Contains(w.Body.String(), "tour") {
 			t.Errorf("without anything: %d", w.Code)
 		}
 		if w := ask(p, "/?ticket=guess", nil, noCookie); w.Code != http.StatusForbidden {
 			t.Errorf("with a guess: %d", w.Code)
 		}
-		if w := ask(p, "/", nil, func(r *http.Request) { noCookie(r); r.AddCookie(&http.Cookie{Name: p.cookie, Value: "guess"}) }); w.Code != http.StatusForbidden {
+		if w := ask(p, p.path, nil, func(r *http.Request) { noCookie(r); r.AddCookie(&http.Cookie{Name: p.cookie, Value: "guess"}) }); w.Code != http.StatusForbidden {
 			t.Errorf("with a guessed cookie: %d", w.Code)
 		}
 		path := strings.TrimPrefix(p.URL(), "http://"+p.host)
+		if strings.Contains(path, p.path) || len(p.path) < 20 {
+			t.Errorf("the cookie's path %s is not secret: the link is %s", p.path, path)
+		}
 		w := ask(p, path, nil, noCookie)
 		cookies := w.Result().Cookies()
-		if w.Code != http.StatusSeeOther || w.Header().Get("Location") != "/" || len(cookies) != 1 ||
-			!cookies[0].HttpOnly || cookies[0].SameSite != http.SameSiteStrictMode || cookies[0].Value != p.session {
+		if w.Code != http.StatusSeeOther || w.Header().Get("Location") != p.path || len(cookies) != 1 ||
+			!cookies[0].HttpOnly || cookies[0].SameSite != http.SameSiteStrictMode || cookies[0].Value != p.session || cookies[0].Path != p.path {
 			t.Fatalf("with a ticket: %d, %v", w.Code, w.Header())
 		}
 		if !slices.Equal(f.told, []string{"looked: the page on this PC"}) {
@@ -249,11 +270,11 @@ func TestEntering(t *testing.T) {
 func TestOtherNames(t *testing.T) {
 	p := newPanel(t, working(time.Now()))
 	for _, host := range []string{"evil.example", "evil.example:80", "localhost", "127.0.0.1", "127.0.0.1:1", ""} {
-		if w := ask(p, "/", nil, func(r *http.Request) { r.Host = host }); w.Code != http.StatusMisdirectedRequest || strings.Contains(w.Body.String(), "tour") {
+		if w := ask(p, p.path, nil, func(r *http.Request) { r.Host = host }); w.Code != http.StatusMisdirectedRequest || strings.Contains(w.Body.String(), "tour") {
 			t.Errorf("host %q: %d", host, w.Code)
 		}
 	}
-	h := ask(p, "/", nil, nil).Header()
+	h := ask(p, p.path, nil, nil).Header()
 	if csp := h.Get("Content-Security-Policy"); !strings.HasPrefix(csp, "default-src 'none'; ") || h.Get("Cache-Control") != "no-store" {
 		t.Errorf("headers %v", h)
 	}
@@ -265,15 +286,17 @@ func TestOtherNames(t *testing.T) {
 func TestButtons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // which begins at midnight
 		for _, c := range []struct{ path, until, told string }{
-			{"/pause", "hour", "pause until 1 Jan 01:00"},
-			{"/pause", "tomorrow", "pause " + words(owner.Tomorrow(time.Now()))},
-			{"/pause", "resume", "pause until resumed"},
-			{"/resume", "", "resume"},
-			{"/stop", "", "stop until resumed"},
+			{"pause", "hour", "pause until 1 Jan 01:00"},
+			{"pause", "tomorrow", "pause " + words(owner.Tomorrow(time.Now()))},
+			{"pause", "resume", "pause until resumed"},
+			{"resume", "", "resume"},
+			{"stop", "", "stop until resumed"},
+			{"set", "", "set idle"},
 		} {
 			f := working(time.Now())
 			p := newPanel(t, f)
-			form := url.Values{"form": {p.form}, "until": {c.until}}
+			c.path = p.path + c.path
+			form := url.Values{"form": {p.form}, "until": {c.until}, "key": {"idle"}}
 			for what, w := range map[string]*httptest.ResponseRecorder{
 				"no cookie":     ask(p, c.path, form, noCookie),
 				"no word":       ask(p, c.path, url.Values{"until": {c.until}}, nil),
@@ -291,8 +314,11 @@ func TestButtons(t *testing.T) {
 				t.Errorf("%s: %d, told %q, expected %q", c.path, w.Code, f.told, c.told)
 			}
 			f.fails = errors.New("the disk <is> full")
-			if w := ask(p, c.path, form, nil); w.Code != http.StatusInternalServerError || !strings.Contains(w.Body.String(), `role="alert">That did not work: the disk &lt;is&gt; full`) {
-				t.Errorf("%s that fails: %d", c.path, w.Code)
+			const message = "disk &lt;is&gt; full"
+			next := ask(p, c.path, form, nil).Header().Get("Location")
+			otherTab, shown, reloaded := ask(p, p.path, nil, nil).Body.String(), ask(p, next, nil, nil).Body.String(), ask(p, next, nil, nil).Body.String()
+			if strings.Contains(otherTab, message) || !strings.Contains(shown, message) || strings.Contains(reloaded, message) || len(f.told) != 2 {
+				t.Errorf("%s that fails: the error is not shown exactly once, or the request was repeated: %q", c.path, f.told)
 			}
 		}
 	})
@@ -304,12 +330,12 @@ func TestTravelled(t *testing.T) {
 		f := paused(time.Now())
 		p := newPanel(t, f)
 		p.o.Zone = func() *time.Location { return time.FixedZone("there", -5*3600) }
-		text := ask(p, "/", nil, nil).Body.String()
-		until := time.UnixMilli(f.look.GetUntilMs()).In(p.o.Zone()).Format("Until Mon 15:04")
-		if tomorrow := owner.Tomorrow(p.now()).Format("(Mon 15:04)"); !strings.Contains(text, until) || !strings.Contains(text, tomorrow) {
-			t.Errorf("neither %q nor %q in %s", until, tomorrow, text)
+		text := ask(p, p.path, nil, nil).Body.String()
+		until := time.UnixMilli(f.look.GetUntilMs()).In(p.o.Zone()).Format("Until 15:04")
+		if !strings.Contains(text, until) {
+			t.Errorf("no %q in %s", until, text)
 		}
-		if w := ask(p, "/pause", url.Values{"form": {p.form}, "until": {"tomorrow"}}, nil); w.Code != http.StatusSeeOther || f.told[0] != "pause "+words(owner.Tomorrow(p.now())) {
+		if w := ask(p, p.path+"pause", url.Values{"form": {p.form}, "until": {"tomorrow"}}, nil); w.Code != http.StatusSeeOther || f.told[0] != "pause "+words(owner.Tomorrow(p.now())) {
 			t.Errorf("%d, told %q", w.Code, f.told)
 		}
 	})
@@ -318,9 +344,26 @@ func TestTravelled(t *testing.T) {
 func TestPauseForAnotherWord(t *testing.T) {
 	f := working(time.Now())
 	p := newPanel(t, f)
-	if w := ask(p, "/pause", url.Values{"form": {p.form}, "until": {"never"}}, nil); w.Code != http.StatusInternalServerError || len(f.told) > 0 {
-		t.Errorf("%d, told %q", w.Code, f.told)
+	if text := click(p, "pause", url.Values{"until": {"never"}}); !strings.Contains(text, "expected hour, tomorrow or resume") || len(f.told) > 0 {
+		t.Errorf("told %q, and shows %s", f.told, text)
 	}
+}
+
+// click posts a form, and returns the page to which it is redirected.
+func click(p *Panel, action string, form url.Values) string {
+	form.Set("form", p.form)
+	return ask(p, ask(p, p.path+action, form, nil).Header().Get("Location"), nil, nil).Body.String()
+}
+
+func TestALongPauseShowsItsDate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := paused(time.Now())
+		f.look.UntilMs = time.Now().AddDate(0, 0, 13).UnixMilli()
+		p := newPanel(t, f)
+		if text := ask(p, p.path, nil, nil).Body.String(); !strings.Contains(text, "Until Fri 14 Jan 00:00") {
+			t.Error(text)
+		}
+	})
 }
 
 // TestRun: over a real connection, by the address that the agent gives.

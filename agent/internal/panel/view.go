@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"idlegrid/agent/internal/harvest"
 	"idlegrid/agent/internal/owner"
 	"idlegrid/agent/program"
+	"idlegrid/jobs/lists"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -25,7 +27,10 @@ var page = template.Must(template.New("page.html").Funcs(template.FuncMap{
 	"who":   func(owner string, key []byte) string { return program.OwnerOr(owner, hex.EncodeToString(key)) },
 	"cpu":   func(us uint64) string { return program.For(time.Duration(us) * time.Microsecond) },
 	"bytes": program.Bytes,
-	"mode":  modeOf,
+	"count": program.Count[uint32],
+	"done":  func(share float64) int { return int(min(max(share, 0), 1) * 100) },
+	"mode":  func(mode string) string { return modeTexts[harvest.Mode(mode)] },
+	"cpuMs": func(ms uint64) string { return program.For(time.Duration(ms) * time.Millisecond) },
 	"ms":    millis,
 	"late":  harvest.LateAfterText,
 }).ParseFS(files, "page.html"))
@@ -40,9 +45,6 @@ type view struct {
 	Title    string
 	Why      string
 	Look     *gridv1.LookReply
-	Units    []unitView
-	Today    string
-	Month    string
 	Tomorrow time.Time
 	Reaction string
 	Chart    chart
@@ -53,26 +55,33 @@ type view struct {
 
 	Organisation string
 	FrozenMemory uint64 // bytes
+	Week         []dayHours
+	Refused      url.Values // the form of a click that failed
+	RecordedFrom int64      // when the decisions and the chart begin, in ms; 0: they cover the whole day
 }
 
-// Clock and When say when something was or will be, this week and ever.
-func (v *view) Clock(ms int64) string {
-	return time.UnixMilli(ms).In(v.Now.Location()).Format("Mon 15:04")
-}
+// Clock and When say when something was or will be, without and with the year.
+func (v *view) Clock(ms int64) string { return harvest.Clock(time.UnixMilli(ms), v.Now) }
 
 func (v *view) When(ms int64) string {
 	return time.UnixMilli(ms).In(v.Now.Location()).Format("2 Jan 2006 15:04")
 }
 
-type unitView struct {
-	Name, For, Since, Job string
-	Unit                  uint64
-	Percent               int // -1: not known
-	Frozen                bool
+// Setting returns a key of the policy, or nil.
+func (v *view) Setting(key string) *gridv1.OwnerSetting {
+	setting, _ := lists.Find(v.Policy.GetSettings(), func(s *gridv1.OwnerSetting) bool { return s.GetKey() == key })
+	return setting
 }
 
-func (p *Panel) show(w http.ResponseWriter, r *http.Request, status int, problem string) {
-	v := p.view(r, problem)
+// Since returns the time that has passed.
+func (v *view) Since(ms int64) string { return program.For(max(0, v.Now.Sub(time.UnixMilli(ms)))) }
+
+func (p *Panel) show(w http.ResponseWriter, r *http.Request) {
+	if !p.in(r) {
+		http.Error(w, closed, http.StatusForbidden)
+		return
+	}
+	v := p.view(r)
 	var out bytes.Buffer
 	if err := page.Execute(&out, v); err != nil {
 		p.o.Log.Error("cannot render the owner's page", "err", err)
@@ -80,33 +89,30 @@ func (p *Panel) show(w http.ResponseWriter, r *http.Request, status int, problem
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
 	_, _ = w.Write(out.Bytes()) // a browser that has gone wants nothing
 }
 
-func (p *Panel) view(r *http.Request, problem string) *view {
+func (p *Panel) view(r *http.Request) *view {
 	now := p.now()
 	look := p.o.Owner.Look(r.Context())
 	v := &view{
-		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") != "no", Problem: problem, Look: look,
-		Title: strings.ToUpper(look.GetState()[:1]) + look.GetState()[1:], Why: harvest.WithoutState(look.GetWhy()),
-		Today: program.For(time.Duration(look.GetTodayMs()) * time.Millisecond), Month: program.For(time.Duration(look.GetMonthMs()) * time.Millisecond),
+		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") != "no", Look: look,
+		Title: capitalize(look.GetState()), Why: harvest.WithoutState(look.GetWhy()),
 		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(), Organisation: p.o.Organisation(),
 		FrozenMemory: p.o.Owner.FrozenMemory(),
 	}
-	for _, u := range look.GetRunning() {
-		one := unitView{
-			Name: u.GetName(), Unit: u.GetUnit(), For: program.OwnerOr(u.GetOwner(), hex.EncodeToString(u.GetSubmitter())),
-			Since: program.For(max(0, now.Sub(time.UnixMilli(u.GetSinceMs())))), Job: program.ShortJob(hex.EncodeToString(u.GetJob())), Percent: -1, Frozen: u.GetFrozen(),
-		}
-		if u.Done != nil {
-			one.Percent = int(min(max(u.GetDone(), 0), 1) * 100)
-		}
-		v.Units = append(v.Units, one)
+	if failed := p.failed.Load(); failed != nil && r.URL.Query().Has("failed") && p.failed.CompareAndSwap(failed, nil) {
+		v.Problem, v.Refused = failed.message, failed.form
+	}
+	if valid := p.o.Owner.ValidPolicy(); valid != nil {
+		v.Week = week(valid.Hours, v.Refused)
 	}
 	samples, cores := p.o.Owner.Samples()
 	v.Chart = chartOf(samples, cores, now)
 	v.Why24 = slices.Clone(p.o.Owner.Why().GetDecisions())
+	if len(v.Why24) > 0 && v.Why24[0].GetFromMs() > now.Add(-day).UnixMilli() {
+		v.RecordedFrom = v.Why24[0].GetFromMs()
+	}
 	slices.Reverse(v.Why24)
 	var err error
 	if v.History, err = p.o.Owner.History(jobsShown, 0); err != nil {
@@ -116,18 +122,12 @@ func (p *Panel) view(r *http.Request, problem string) *view {
 	return v
 }
 
-// modeOf says what work does by a decision.
-func modeOf(mode string) string {
-	switch harvest.Mode(mode) {
-	case harvest.Run:
-		return "work may run"
-	case harvest.Freeze:
-		return "work is frozen"
-	case harvest.GiveBack:
-		return "work is released to other PCs"
-	}
-	return mode
+func capitalize(text string) string {
+	return strings.ToUpper(text[:min(1, len(text))]) + text[min(1, len(text)):]
 }
+
+// modeTexts say what work does by a decision.
+var modeTexts = map[harvest.Mode]string{harvest.Run: "work may run", harvest.Freeze: "work is frozen", harvest.GiveBack: "work is released to other PCs"}
 
 // millis writes a time whose number and unit stay on one line.
 func millis(us uint64) string { return strings.ReplaceAll(program.Millis(float64(us)/1000), " ", " ") }

@@ -108,6 +108,8 @@ type Hooks struct {
 	Ended func(Ended)
 	// Interrupted reports a run without a result. memory is its peak in bytes; 0: unknown.
 	Interrupted func(job records.Job, cpu time.Duration, memory uint64)
+	// Checkpointed reports the CPU time that such a run has left in its last checkpoint.
+	Checkpointed func(cpu time.Duration)
 	// Kept reports the CPU time that a successful unit did not repeat, because it was kept in memory after its lease was released.
 	Kept func(saved time.Duration)
 	// Copied reports the CPU time of a run, with or without a result, that was a copy of another agent's run until it ended.
@@ -122,6 +124,9 @@ func (h *Hooks) setDefaults() {
 	}
 	if h.Started == nil {
 		h.Started = func(records.Job) {}
+	}
+	if h.Checkpointed == nil {
+		h.Checkpointed = func(time.Duration) {}
 	}
 	if h.Kept == nil {
 		h.Kept = func(time.Duration) {}

@@ -111,7 +111,12 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 // discardRun accounts for a run's CPU time as lost, and returns its unit to the lease table.
 func (w *Worker) discardRun(s *shard, saver *checkpoints.Saver, r *result, now time.Time) {
 	r.Spooled.Release()
-	account := func(lost record.LostRun, now time.Time) { w.outbox.AddLostRun(s.outbox, lost, now) }
+	account := func(lost record.LostRun, now time.Time) {
+		w.outbox.AddLostRun(s.outbox, lost, now)
+		if here := lost.Kept - lost.Lineage.Before(); here > 0 && !r.Failure.Failed() {
+			w.o.Hooks.Checkpointed(here)
+		}
+	}
 	if saver != nil {
 		saver.Interrupted(r.Times.CPU, now, account)
 	} else {

@@ -50,6 +50,7 @@ type rig struct {
 	silent   bool
 
 	saved, copied time.Duration // the sums of the hooks Kept and Copied
+	checkpointed  time.Duration // the sum of the hook Checkpointed
 	started       []uint64
 	frozen        bool
 	freeze        func(bool) // of the running unit
@@ -60,6 +61,12 @@ type rig struct {
 
 func withRig(t *testing.T, test func(*rig)) {
 	t.Helper()
+	withScratchRig(t, "", test)
+}
+
+// withScratchRig is withRig with a scratch folder, without which units get no checkpoints.
+func withScratchRig(t *testing.T, scratch string, test func(*rig)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		a := workertest.New(t)
 		r := &rig{t: t, agent: a, Blobs: blobs.NewClient(a.Dir, nil, a.Self.Key), thawed: make(chan struct{}, 1)}
@@ -67,13 +74,14 @@ func withRig(t *testing.T, test func(*rig)) {
 		started := time.Now()
 		r.Worker = New(Options{
 			Slots: 1, Author: Author{ID: a.Self.ID(), Key: a.Self.Key, Chain: a.Chain, Platform: "p"},
-			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err, NetworkRate: r.limit.Load},
+			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err, NetworkRate: r.limit.Load, Scratch: scratch},
 			Pool:    Pool{Members: a.Members, Steward: r},
 			Runner:  runner{r}, Output: liveoutput.NewBoard(false), Runtime: "r", Log: a.Log, Overhead: func() time.Duration { return time.Since(time.Unix(0, 0)) / 100 },
 			KeptAwake: func() time.Duration { return time.Since(started) },
 			Hooks: Hooks{
-				Working: func(yes bool) { r.locked(func() { r.working = append(r.working, yes) }) },
-				Kept:    func(d time.Duration) { r.locked(func() { r.saved += d }) }, Copied: func(d time.Duration) { r.locked(func() { r.copied += d }) },
+				Working:      func(yes bool) { r.locked(func() { r.working = append(r.working, yes) }) },
+				Checkpointed: func(d time.Duration) { r.locked(func() { r.checkpointed += d }) },
+				Kept:         func(d time.Duration) { r.locked(func() { r.saved += d }) }, Copied: func(d time.Duration) { r.locked(func() { r.copied += d }) },
 			},
 		})
 		ctx, stop := context.WithCancel(t.Context())

@@ -1,9 +1,13 @@
 package worker
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"idlegrid/agent/executor"
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -36,6 +40,38 @@ func TestWorkSavedByKeeping(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each run adds 40 s to the unit's checkpoint, whose CPU time includes that of the earlier runs.
+func TestCheckpointedTimeCountsOnce(t *testing.T) {
+	withScratchRig(t, t.TempDir(), func(r *rig) {
+		resumed := false
+		r.unit = func(_ uint64, u *executor.Unit) (time.Duration, executor.Result, error) {
+			c := executor.Checkpoint{Sequence: 1, CPU: 40 * time.Second}
+			if u.Resume != nil {
+				r.locked(func() { resumed = true })
+				c.Sequence, c.CPU = u.Resume.Sequence+1, u.Resume.CPU+c.CPU
+			}
+			state := []byte(c.CPU.String())
+			path := filepath.Join(u.Folder, c.CPU.String())
+			c.Files = []executor.CheckpointFile{{Blob: jobs.Blob{Digest: jobs.DigestOf(state), Size: int64(len(state))}, Path: path}}
+			err := os.WriteFile(path, state, 0o600)
+			u.Save(c)
+			return time.Hour, executor.Result{}, err
+		}
+		r.submit(1)
+		for range 2 {
+			r.offer(Allotment{Slots: 1})
+			r.pass(5 * time.Minute)
+			r.offer(Allotment{GiveBack: true})
+			r.pass(5 * time.Minute)
+		}
+		r.locked(func() {
+			if !resumed || r.checkpointed != 80*time.Second {
+				t.Errorf("resumed: %t, with %s in checkpoints", resumed, r.checkpointed)
+			}
+		})
+	})
 }
 
 func TestKeptWorkWithCheckpoints(t *testing.T) {

@@ -14,6 +14,12 @@ import (
 // maxIdleReasons bounds Status.Idle.
 const maxIdleReasons = 20
 
+// The idle reasons of a worker that no job needs.
+const (
+	NoLiveJob   = "no live job is known here"
+	NoOpenUnits = "no open units in any live job"
+)
+
 // Status is a snapshot of a worker.
 type Status struct {
 	Slots   int
@@ -94,7 +100,7 @@ func (w *Worker) idleReasons(v *schedule.View) (reasons []string) {
 	case v.FreeSlots() <= 0:
 		return nil // The owner's side explains why it offers no more.
 	case len(w.jobs.byID) == 0:
-		return []string{"no live job is known here"}
+		return []string{NoLiveJob}
 	}
 	for _, j := range w.jobs.sorted(v.Now) {
 		for _, s := range j.shards {
@@ -107,7 +113,7 @@ func (w *Worker) idleReasons(v *schedule.View) (reasons []string) {
 		}
 	}
 	if len(reasons) == 0 {
-		return []string{"no open units in any live job"}
+		return []string{NoOpenUnits}
 	}
 	return reasons
 }
@@ -134,7 +140,7 @@ func (w *Worker) idleReason(v *schedule.View, s *shard) string {
 	case schedule.NoRoom:
 		return fmt.Sprintf("disk: the results of job %s do not fit here", name)
 	case schedule.CoresInUse:
-		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, sv.Cores, v.FreeSlots())
+		return fmt.Sprintf("a unit of job %s takes %d cores, more than the %d free here", name, sv.Cores, v.FreeSlots())
 	case schedule.MemoryInUse:
 		return fmt.Sprintf("memory: a unit of job %s may have %d MiB, and %d MiB are left for units here",
 			name, (sv.Memory+1<<20-1)>>20, v.FreeMemory(&sv)>>20)

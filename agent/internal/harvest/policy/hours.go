@@ -60,17 +60,23 @@ var dayNames = []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 func (h Hours) String() string {
 	var parts []string
 	for i, name := range dayNames {
-		if !h.set[i] {
-			continue
+		if h.set[i] {
+			parts = append(parts, name+": "+h.On(time.Weekday(i)))
 		}
-		var spans []string
-		for _, s := range h.Days[i] {
-			spans = append(spans, fmt.Sprintf("%02d:%02d-%02d:%02d", s.From/60, s.From%60, s.To/60, s.To%60))
-		}
-		text := cmp.Or(strings.Join(spans, " and "), none)
-		parts = append(parts, name+": "+text)
 	}
 	return "{" + strings.Join(parts, ", ") + "}"
+}
+
+// On writes one day's hours as a policy file has them.
+func (h Hours) On(weekday time.Weekday) string {
+	if !h.set[weekday] {
+		return all
+	}
+	var spans []string
+	for _, s := range h.Days[weekday] {
+		spans = append(spans, fmt.Sprintf("%02d:%02d-%02d:%02d", s.From/60, s.From%60, s.To/60, s.To%60))
+	}
+	return cmp.Or(strings.Join(spans, " and "), none)
 }
 
 // readHours reads a map from days, such as mon or mon-fri, to spans.

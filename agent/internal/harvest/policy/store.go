@@ -65,11 +65,14 @@ func (s *Store) Zone() *time.Location {
 
 // SetOwner changes the owner's layer in the state folder, like the function of that name, and reads the policy again. A key
 // that is locked may be taken out and not set: the error is of kind jobs.Denied and says who locks it. So is the error for
-// turning on native jobs.
+// turning on native jobs, and for setting any key while no policy was valid yet.
 func (s *Store) SetOwner(state *os.Root, key string, value *string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	if p, _ := s.Policy(); p != nil && value != nil { // what is wrong with a newer policy is told elsewhere
+	if p, err := s.Policy(); value != nil {
+		if p == nil {
+			return jobs.Errorf(jobs.Denied, "%s is not saved, because the locks of a policy with errors are unknown; nothing runs until this is fixed: %w", key, err)
+		}
 		if had, _ := p.Setting(key); had.Lock != "" {
 			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s locks it", key, had.Lock), "it is %s; ask the grid's operator", had.Value)
 		}

@@ -1,0 +1,103 @@
+package panel
+
+import (
+	"html"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"idlegrid/agent/internal/harvest"
+	"idlegrid/agent/internal/harvest/policy"
+	"idlegrid/agent/internal/harvest/signals"
+	"idlegrid/agent/internal/owner"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// policyOwner is a fakeOwner with a real policy.
+type policyOwner struct {
+	*fakeOwner
+	real *owner.Owner
+}
+
+func (o policyOwner) Policy() *gridv1.PolicyReply { return o.real.Policy() }
+func (o policyOwner) ValidPolicy() *policy.Policy { return o.real.ValidPolicy() }
+
+func (o policyOwner) SetPolicy(key string, value *string) (*gridv1.SetPolicyReply, error) {
+	return o.real.SetPolicy(key, value)
+}
+
+type noSignals struct{}
+
+func (noSignals) Changed() <-chan struct{}              { return nil }
+func (noSignals) Observe(time.Time) signals.Observation { return signals.Observation{} }
+
+func newPolicyOwner(t *testing.T, machine string) policyOwner {
+	t.Helper()
+	dir := t.TempDir()
+	paths := policy.Paths{Machine: []string{filepath.Join(dir, "machine.yaml")}, Owner: filepath.Join(dir, policy.OwnerFile)}
+	if err := os.WriteFile(paths.Machine[0], []byte(machine), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	state, err := os.OpenRoot(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { state.Close() })
+	h, err := harvest.New(harvest.Options{Signals: noSignals{}, Policy: policy.Open(paths), State: state, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return policyOwner{working(time.Now()), owner.New(owner.Options{Harvest: h})}
+}
+
+func hoursForm(monday string) url.Values {
+	form := url.Values{"key": {"hours"}}
+	for _, d := range week(policy.Hours{}, url.Values{"mon": {monday}}) {
+		form.Set(d.Key, d.Hours)
+	}
+	return form
+}
+
+func TestSettings(t *testing.T) {
+	half := url.Values{"key": {"away.cores"}, "value": {"50%"}}
+	for name, c := range map[string]struct {
+		machine string
+		form    url.Values
+		value   string // of the key afterwards
+		shows   string
+	}{
+		"half the cores":       {"", half, "50%", `value="50%" selected`},
+		"locked":               {"locked: [away]", half, "100%", "IT has locked this setting"},
+		"not among the shares": {"away.cores: 3", url.Values{"key": {"away.cores"}, "unset": {""}}, "3", `value="3" selected`},
+		"awake":                {"", url.Values{"key": {"keep_awake"}, "value": {"true"}}, "true", "You have set this"},
+		"evenings":             {"", hoursForm(" 18:00-24:00 AND 0:00-7:30"), "{mon: 00:00-07:30 and 18:00-24:00}", `value="00:00-07:30 and 18:00-24:00" list`},
+		"IT's hours lifted":    {"hours: {sun: none}", hoursForm("All"), "{}", `name="sun" value="all"`},
+		"over midnight":        {"", hoursForm("18:00-07:00"), "{}", "For a span over midnight write the evening"},
+		"bad input is kept":    {"hours: {mon: none}", hoursForm("evenings"), "{mon: none}", `name="mon" value="evenings"`},
+		"a field is one value": {"", hoursForm("none, tue: none"), "{}", "Not saved: hours.mon"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newPolicyOwner(t, c.machine)
+			text := html.UnescapeString(click(newPanel(t, o), "set", c.form))
+			if got, _ := o.ValidPolicy().Setting(c.form.Get("key")); got.Value != c.value || !strings.Contains(text, c.shows) {
+				t.Errorf("the value is %s, expected %s and %q in:\n%s", got.Value, c.value, c.shows, text)
+			}
+		})
+	}
+}
+
+func TestThePageSaysSinceWhenTheDayIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // which begins at midnight
+		f := working(time.Now())
+		f.decisions = f.decisions[1:]
+		p := newPanel(t, f)
+		if text := ask(p, p.path, nil, nil).Body.String(); !strings.Contains(text, "count since Fri 31 Dec 23:00.") {
+			t.Error(text)
+		}
+	})
+}
