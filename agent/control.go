@@ -71,7 +71,7 @@ func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) (busyCores 
 			u.SavedMs = r.Saved.UnixMilli()
 		}
 		if !r.Frozen {
-			busyCores += int(m.UnitCores())
+			busyCores += m.UnitCores()
 		}
 		to.Running = append(to.Running, u)
 	}
