@@ -52,7 +52,7 @@ await page.locator("footer").waitFor();
 await clickTwice("Pause 1 hour", () => awaitState(page, "Paused"));
 expect("the page after Pause", await page.locator(".reason").innerText(), /^Paused by the owner until (?![^]*Work may use)/);
 expect("a double click on Pause", (await pause())?.stopped, false);
-await clickTwice("Stop all jobs", () => page.getByText("Paused by the owner", { exact: true }).waitFor());
+await clickTwice("Stop all jobs", () => page.locator(".why", { hasText: /^Paused by the owner$/ }).waitFor());
 expect("a double click on Stop", JSON.stringify(await pause()), '{"until":null,"stopped":true}');
 expect("the buttons while paused", await buttonPlaces(), places);
 
