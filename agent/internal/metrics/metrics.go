@@ -50,7 +50,7 @@ var (
 
 	allowed = desc("agent_allowed_cores", "Cores that units may use now. Always-on agents only.")
 	offered = desc("agent_offered_cores", "Cores offered to the pool. On a PC, it changes at most every ten minutes.")
-	useful  = desc("agent_useful_cpu_seconds_total", "CPU time of successful units.")
+	useful  = desc("agent_useful_cpu_seconds_total", "CPU time of successful units, and of the checkpoints that interrupted units have left.")
 	units   = desc("agent_units_total", "Finished units.", "result")
 	running = desc("agent_executors", "Processes that have a unit. Always-on agents only.", "state")
 

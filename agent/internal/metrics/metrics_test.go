@@ -84,7 +84,7 @@ func TestP9Exported(t *testing.T) {
 # TYPE idlegrid_agent_units_total counter
 idlegrid_agent_units_total{result="failed"} 2
 idlegrid_agent_units_total{result="ok"} 40
-# HELP idlegrid_agent_useful_cpu_seconds_total CPU time of successful units.
+# HELP idlegrid_agent_useful_cpu_seconds_total CPU time of successful units, and of the checkpoints that interrupted units have left.
 # TYPE idlegrid_agent_useful_cpu_seconds_total counter
 idlegrid_agent_useful_cpu_seconds_total 3600.5
 # HELP idlegrid_owner_disturbances_total Times that the owner may have noticed work. Kinds that the PC cannot measure are missing.
