@@ -117,7 +117,7 @@ func copyPublicFields(to, from *manifest.Manifest) {
 	to.MemoryCeiling, to.TimeoutIsDefault = from.MemoryCeiling, from.TimeoutIsDefault
 	to.Retries, to.SuccessCodes, to.MaxFailures = from.Retries, from.SuccessCodes, from.MaxFailures
 	to.Priority, to.Copies, to.Unobserved, to.Nonce, to.NoMail = from.Priority, from.Copies, from.Unobserved, from.Nonce, from.NoMail
-	to.Avoid, to.VerifyPercent, to.Tolerance = from.Avoid, from.VerifyPercent, from.Tolerance
+	to.Avoid, to.VerifyPercent, to.Tolerance, to.Reused = from.Avoid, from.VerifyPercent, from.Tolerance, from.Reused
 }
 
 func addFile(build *upload.Build, path string, data []byte) (jobs.Blob, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -14,8 +13,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/results/table"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/lists"
-	"idlegrid/jobs/record"
 )
 
 const (
@@ -42,7 +39,8 @@ func (e DoubtfulHeaderError) Error() string {
 	return fmt.Sprintf("the header %.60q looks like data", e.Header)
 }
 
-// RowsError means that the units' output cannot be joined. Files has the result files of one unit, which the user may choose instead.
+// RowsError means that the units' output cannot be joined. Files has names and globs of result files, which the user may choose
+// instead.
 type RowsError struct {
 	table.JoinError
 	Files []string
@@ -62,36 +60,21 @@ const anyFile = "**"
 
 // Rows writes the same CSV as gridctl results --table --rows. After a RowsError or a DoubtfulHeaderError, it has written nothing.
 func (r *Reader) Rows(ctx context.Context, id jobs.JobID, options RowsOptions, to Destination) error {
-	var seen contents
-	join := func(from string) error {
-		return r.withOutput(ctx, id, from, &seen, func(o output) error { return o.writeRows(options.TrustHeader, to) })
+	join := func(from string, seen *contents) error {
+		return r.withOutput(ctx, id, from, seen, func(o output) error { return o.writeRows(options.TrustHeader, to) })
 	}
-	err := join(options.From)
-	if errors.As(err, new(table.JoinError)) && options.From == "" && !seen.printed && len(seen.files) == 1 {
+	var seen contents
+	err := join(options.From, &seen)
+	if errors.As(err, new(table.JoinError)) && options.From == "" && !seen.printed && seen.mostFiles == 1 {
 		// If that fails too, the user chooses the file by name, and then gets its error.
-		if fileErr := join(anyFile); !errors.As(fileErr, new(table.JoinError)) {
+		if fileErr := join(anyFile, &contents{}); !errors.As(fileErr, new(table.JoinError)) {
 			return fileErr
 		}
 	}
 	if cause, ok := errors.AsType[table.JoinError](err); ok {
-		return RowsError{cause, seen.files}
+		return RowsError{cause, seen.choices()}
 	}
 	return err
-}
-
-// contents summarises the results of a job's units.
-type contents struct {
-	mu      sync.Mutex // guards everything below while results arrive
-	printed bool       // some unit has standard output
-	files   []string   // of the unit that has most
-}
-
-func (c *contents) add(o *record.OutcomeStream) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.printed = c.printed || o.Stdout.Size > 0; len(o.Files) > len(c.files) {
-		c.files = lists.Map(o.Files, func(f record.StreamFile) string { return f.Path })
-	}
 }
 
 // output is the standard output, or one result file, of all units of a job.

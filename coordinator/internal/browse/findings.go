@@ -143,7 +143,7 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 	// The coordinator's counts may be ahead of the stewards that answered, or behind them.
 	f.partial = f.partial || uint64(len(failed)) != min(counts.Failing, maxFailures)
 	s.describeFailures(ctx, failed, f, previous)
-	if counts.Settled && !counts.Job.Manifest.IsEncrypted() { // Only the submitter can read which limits were exceeded.
+	if counts.Settled {
 		f.Retry = r.retryCommand(ctx, counts)
 		f.partial = f.partial || f.Retry == ""
 	}

@@ -46,7 +46,7 @@ func TestRows(t *testing.T) {
 	m.Checkpoint, m.SuccessCodes, m.Expires = 0, []uint32{0, 3}, m.Created.Add(14*24*time.Hour)
 	m.Combine = &manifest.Combine{Program: m.Program, Args: []string{"sum"}}
 	for name, want := range map[string]string{
-		"args": `plain "two words" ""`, "env": "A=b", "stdin": "1 bytes, " + m.Stdin.String(), "inputs": "not known now",
+		"args": `plain "two words" ""`, "env": "A=b", "stdin": "1 byte, " + m.Stdin.String(), "inputs": "not known now",
 		"checkpoint": "every 2m0s", "success codes": "0 3", "keep": "14d", "combine": "the same program, args sum",
 	} {
 		if got := value(Rows(m, nil), name); got != want {

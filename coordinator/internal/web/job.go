@@ -69,9 +69,9 @@ func (v *jobView) Commands() (all [][2]string) {
 	add(readable && whole.Accepted > 0 && whole.State != Cancelled && (v.Mine || !whole.Subset), "gridctl results "+id, "download the finished results")
 	add(readable && whole.Failed > 0, "gridctl logs "+id+" --failed", "show why units failed")
 	add(retriable && (whole.State == Held || v.OnHold), "gridctl release "+whole.ID.Short(), "end the hold, before a retry")
-	add(retriable && v.Retry != "", v.Retry+" --wait",
-		"run the failed units again. On the PC that submitted the job, it also updates the table and the files of that command")
-	add(retriable && v.Retry == "", "gridctl results "+id+" --wait", "print the command that runs the failed units again")
+	add(retriable && v.Retry != "", v.Retry+" --wait", "run the failed units again. Run it on the PC that submitted the job, "+
+		"which remembers the job's --table and --collect for a week")
+	add(retriable && v.Retry == "", "gridctl retry "+whole.ID.Short()+" --wait", "run the failed units again; --memory and --unit-timeout raise their limits")
 	add(!v.over(), "gridctl cancel "+id, "cancel the job")
 	return all
 }

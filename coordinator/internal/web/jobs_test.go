@@ -181,7 +181,7 @@ func TestJobPageOffersOnlyCommandsThatTheReaderMayRun(t *testing.T) {
 		"cancelled":  {func(d *Details) { d.State = Cancelled }, "watch logs", "watch logs"},
 		"reusing":    {func(d *Details) { d.Subset = true }, "watch results logs retry", "watch logs"},
 		"confidential": {
-			func(d *Details) { d.Manifest.Group, d.Retry = &manifest.Group{SubmitterKey: []byte{1}}, "" }, "watch results logs results", "watch",
+			func(d *Details) { d.Manifest.Group = &manifest.Group{SubmitterKey: []byte{1}} }, "watch results logs retry", "watch",
 		},
 	} {
 		for mine, want := range map[bool]string{true: c.owner, false: c.another} {

@@ -21,6 +21,9 @@ func TestRetryFromTheWebUI(t *testing.T) {
 		"of a one-liner":               retryOneLiner,
 		"of an interrupted one-liner":  retryInterruptedOneLiner,
 		"with an edited table":         retryWithEditedTable,
+		"after a later command":        retryAfterLaterCommand,
+		"of a confidential job":        retryConfidentialJob,
+		"without a seal":               retryWithoutSeal,
 		"with flags of its own":        retryWithOwnFlags,
 		"after the hint of a download": retryAfterDownload,
 	} {
@@ -124,4 +127,54 @@ func retryAfterDownload(d *desk) {
 	d.repair()
 	d.follow(r, "to rerun the failed units")
 	d.must(d.checkFolder("study-results"))
+}
+
+func retryAfterLaterCommand(d *desk) {
+	d.writeJob(2)
+	d.fail(1)
+	d.expect(exitIncomplete, oneLine("--table t.csv"))
+	command := d.retryOfWebUI(1)
+	d.repair()
+	d.expect(exitDone, "gridctl parallel --memory 64MiB --replace --table t.csv {} ::: 1004")
+	before := d.files(".")
+	d.expect(exitUsage, command).mustMention(d.t, "a later command has run", "--table t.csv")
+	d.must(differs("the folder", d.files("."), before))
+}
+
+func retryConfidentialJob(d *desk) {
+	d.addGroup()
+	d.writeJob(2, "timeout: 1m", "group: hr")
+	d.change(func() { d.failureKind = jobs.FailureTimeout })
+	d.fail(1)
+	printed := d.expect(exitIncomplete, "gridctl submit job.yaml --wait"+allExports).hinted("to rerun the failed units")
+	offered := d.retryOfWebUI(1)
+	d.must(differs("the printed command", printed, []string{offered + " -d out --collect files --table t.csv"}))
+	d.repair()
+	d.expect(exitDone, offered)
+	d.checkExports()
+}
+
+func retryWithoutSeal(d *desk) {
+	d.writeJob(2)
+	for _, retry := range []func() string{
+		func() string {
+			return d.expect(exitIncomplete, "gridctl submit job.yaml --wait --seal=false -d a").hinted("to rerun the failed units")[0]
+		},
+		func() string {
+			d.expect(exitIncomplete, "gridctl submit job.yaml --wait --seal=false -d b")
+			return "gridctl retry study --wait"
+		},
+		func() string {
+			d.interrupt("gridctl submit job.yaml --wait -d c")
+			return "gridctl retry study --wait --seal=false"
+		},
+	} {
+		d.fail(1)
+		command := retry()
+		d.repair()
+		d.expect(exitDone, command)
+		if status := d.expect(exitDone, "gridctl status study").stdout; !strings.Contains(status, " done ") {
+			d.t.Errorf("after %s:\n%s", command, status)
+		}
+	}
 }

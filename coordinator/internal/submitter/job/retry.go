@@ -57,18 +57,18 @@ func (j *Job) RetryCommand(failures []jobs.Failure) string {
 }
 
 // raisedMemory returns twice the memory that the failed units had, and whether a job may have that. If their limit has grown, only
-// their failures name it.
+// their failures name it, and only the submitter can read those of a confidential job.
 func raisedMemory(last *manifest.Manifest, failures []jobs.Failure) (memory uint64, ok bool) {
-	had := last.Memory
 	if !last.MemoryGrows() {
-		return 2 * had, last.IsNative() || 2*had <= manifest.MaxMemory
+		return 2 * last.Memory, last.IsNative() || 2*last.Memory <= manifest.MaxMemory
 	}
+	var had uint64
 	for _, f := range failures {
 		if limit, known := f.ExceededMemory(); known {
 			had = max(had, limit)
 		}
 	}
-	return min(2*had, last.MemoryCeiling), had < last.MemoryCeiling
+	return min(2*had, last.MemoryCeiling), had > 0 && had < last.MemoryCeiling
 }
 
 // Retry submits a run with the job's failed units, or several if their list does not fit into one manifest. It returns the runs that

@@ -33,6 +33,9 @@ func (d *delivery) retryCommand() string {
 	if isDefault && d.Claim == nil && (endedCommand(d.job) != nil || IsInterrupted(d.login, d.job)) {
 		flags = " -d " + wording.QuotePath(o.Dir) + flags // Otherwise retry would deliver as that command did.
 	}
+	if d.Claim != nil && o.Seal == deliver.SealNever {
+		flags += " --seal=false"
+	}
 	return command + " --wait" + flags
 }
 
@@ -55,7 +58,7 @@ func endedCommand(j *job.Job) *undo.Delivery {
 	return nil
 }
 
-// Inherit takes the folder and the exports of the command that has submitted a job, if this computer has kept it, and enters that
+// Inherit takes the folder, the exports and --seal of the command that has submitted a job, if this computer has kept it, and enters that
 // command's working directory. The web UI knows none of these paths, so its retry command relies on this. --replace is not
 // inherited, because the files may have changed since the user gave that permission.
 func (o *Options) Inherit(con *console.Console, j *job.Job) error {
@@ -74,8 +77,14 @@ func (o *Options) Inherit(con *console.Console, j *job.Job) error {
 		o.Origin = ended.Folder
 	}
 	o.Dir, o.Exports, o.AcceptRisks = earlier.Dir, earlier.Exports, slices.Concat(earlier.AcceptRisks, o.AcceptRisks)
-	o.Temporary = false
-	if flags := o.folderArguments(j) + ExportArguments(o.exportsFromShell()); flags != "" {
+	if o.Temporary = false; o.Seal == deliver.SealSoon { // The user has given no --seal.
+		o.Seal = earlier.Seal
+	}
+	flags := o.folderArguments(j) + ExportArguments(o.exportsFromShell())
+	if ended.Superseded && o.Any() {
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "a later command has run in %s, and this job's results could replace its files", ended.Folder),
+			"to write only a results folder, add -d FOLDER; to deliver as the job's command did, add:%s", flags)
+	} else if flags != "" {
 		con.Infof("using the flags of the job's command:%s", flags)
 	}
 	return o.Check()

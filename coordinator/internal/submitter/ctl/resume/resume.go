@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/ctl/console"
 	"idlegrid/coordinator/internal/submitter/ctl/delivery"
 	"idlegrid/coordinator/internal/submitter/ctl/logins"
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/draft"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/gridclient/catalog"
@@ -35,6 +37,7 @@ type resumeOptions struct {
 	replace     bool
 	acceptRisks []string
 	timeout     time.Duration
+	seal        *deliver.Sealing // nil: as in the interrupted command
 }
 
 // NewCommand returns gridctl resume.
@@ -126,13 +129,17 @@ func cannotResume(id jobs.JobID, cause error) error {
 	return fmt.Errorf("cannot resume job %s: %w", id.Short(), cause)
 }
 
-// Run is gridctl resume for one job, with the permissions that another command's flags give.
+// Run is gridctl resume for one job, with the --replace, --accept-risk and --seal of another command.
 func Run(ctx context.Context, con *console.Console, login *logins.Login, id jobs.JobID, flags *delivery.Options) error {
 	store, err := login.PendingStore()
 	if err != nil {
 		return err
 	}
-	return runResume(ctx, con, login, store, id, resumeOptions{replace: flags.Replace, acceptRisks: flags.AcceptRisks})
+	o := resumeOptions{replace: flags.Replace, acceptRisks: flags.AcceptRisks}
+	if flags.Seal != deliver.SealSoon { // That is the default.
+		o.seal = &flags.Seal
+	}
+	return runResume(ctx, con, login, store, id, o)
 }
 
 // runResume takes the place of the interrupted command, and continues it from the point at which its job was submitted.
@@ -153,6 +160,7 @@ func runResume(ctx context.Context, con *console.Console, login *logins.Login, s
 		wanted.Protection.Since = claim.Started
 	}
 	wanted.AcceptRisks = slices.Concat(wanted.AcceptRisks, o.acceptRisks)
+	wanted.Seal = *cmp.Or(o.seal, &wanted.Seal)
 	r := delivery.Request{Options: wanted, Claim: claim}
 	if claim.Parallel != nil {
 		r.Options.Replay, r.Adviser = &delivery.Replay{Parallel: *claim.Parallel}, &draft.Adviser{Form: draft.LineForm}
