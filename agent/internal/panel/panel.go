@@ -52,6 +52,8 @@ const (
 	jobsShown = 20
 	// redecideTimeout bounds how long a click waits for its effect.
 	redecideTimeout = 3 * time.Second
+	// resumeLife is shorter than the time for which refresh.js waits before it sends the next click.
+	resumeLife = 7 * time.Second
 )
 
 // Owner is what the page asks and tells; see owner.Owner.
@@ -267,7 +269,11 @@ func untilOf(word string, now time.Time) (time.Time, error) {
 	return time.Time{}, jobs.Errorf(jobs.Invalid, "a pause until %.20q: expected hour, tomorrow or resume", word)
 }
 
-func (p *Panel) resume(*http.Request) error {
+// resume refuses a click that has waited for a hung agent, because it could otherwise overtake a later pause.
+func (p *Panel) resume(r *http.Request) error {
+	if clicked, err := time.Parse(time.RFC3339, r.PostForm.Get("clicked")); err == nil && time.Since(clicked) > resumeLife {
+		return errors.New("the pause continues, because the agent answered Resume too late")
+	}
 	_, err := p.o.Owner.Resume()
 	return err
 }

@@ -51,10 +51,11 @@
   const show = ({ page, notice }) => {
     for (const id of ["hung", "gone"]) element(id).hidden = id !== notice;
     const title = page?.title ?? "Out of date – the grid on this PC";
-    if (title !== document.title) setMessages(); // A message is about the state in which it appeared.
+    if (title !== document.title && page && !isStale()) setMessages(); // A message is about the state in which it appeared.
     document.title = title;
     if (page) {
       update(element("live"), page.getElementById("live"));
+      element("snapshot")?.replaceChildren(...page.querySelector(".messages noscript p").childNodes);
     } else {
       element("live").classList.add("stale");
       for (const button of document.querySelectorAll("button")) button.disabled = true;
@@ -76,10 +77,9 @@
   };
 
   const send = async (form, address, body) => {
-    if (isStale()) return; // The click before this one was not answered.
     const answer = await load(address, body);
     shown = ++started;
-    const problem = answer.page?.getElementById("problem").textContent ?? "Your last click was not confirmed.";
+    const problem = answer.page?.getElementById("problem").textContent ?? "The agent did not confirm your last click. Check the state before you leave this page.";
     if (!problem) for (const field of form.elements) edited.delete(field);
     show(answer);
     setMessages(problem, !problem && body.has("key") ? "Saved. The setting applies now." : "");
@@ -91,6 +91,7 @@
     const { target: form, submitter } = event;
     const address = submitter?.getAttribute("formaction") ?? form.action;
     const body = new URLSearchParams(new FormData(form, submitter));
+    body.set("clicked", new Date().toISOString());
     clicks = clicks.then(() => send(form, address, body)); // in order, so that the last click wins
   });
   setInterval(refresh, period);

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -12,39 +13,76 @@ import (
 	"idlegrid/jobs"
 )
 
-// dayHours is the text field of one weekday.
-type dayHours struct{ Name, Key, Hours string }
+// dayHours is the text field of one weekday. Saved is the value in effect, and Text is the field's content.
+type dayHours struct{ Name, Key, Saved, Text string }
 
 // week lists the days from Monday. refused is a form that was not saved, whose text is shown again; it may be nil.
 func week(hours policy.Hours, refused url.Values) (days []dayHours) {
 	for i := range 7 {
 		d := (time.Monday + time.Weekday(i)) % 7
 		key := strings.ToLower(d.String()[:3])
-		days = append(days, dayHours{d.String(), key, cmp.Or(refused.Get(key), hours.On(d))})
+		days = append(days, dayHours{d.String(), key, hours.On(d), cmp.Or(refused.Get(key), hours.On(d))})
 	}
 	return days
 }
 
-// valueOf returns a form's value as a policy file has it, or nil if the owner's value is to be removed.
-func valueOf(form url.Values) *string {
-	if form.Has("unset") {
-		return nil
+var (
+	spanSeparator = regexp.MustCompile(`\s*(?:,\s*and|,|;|and)\s*`)
+	typedSpan     = regexp.MustCompile(`^(\d\d?)(?:[:.]([0-5]\d))?\s*[-–—]\s*(\d\d?)(?:[:.]([0-5]\d))?$`)
+)
+
+// spansOf turns a day's hours as people type them, such as "9–12, 13.30-0", into the policy's form.
+func spansOf(typed string) (string, error) {
+	typed = strings.ToLower(strings.TrimSpace(typed))
+	if typed == "all" || typed == "none" {
+		return typed, nil
 	}
-	if form.Get("key") != "hours" {
-		return new(form.Get("value"))
-	}
-	var limited []string
-	for _, d := range week(policy.Hours{}, nil) {
-		if hours := strings.ToLower(strings.TrimSpace(form.Get(d.Key))); hours != d.Hours {
-			limited = append(limited, fmt.Sprintf("%s: %q", d.Key, hours))
+	spans := spanSeparator.Split(typed, -1)
+	for i, span := range spans {
+		m := typedSpan.FindStringSubmatch(span)
+		if m == nil {
+			return "", fmt.Errorf("%.40q is not understood; write all, none, or times such as 18:00-24:00", span)
 		}
+		from, to := fmt.Sprintf("%02s:%02s", m[1], m[2]), fmt.Sprintf("%02s:%02s", m[3], m[4])
+		if to == "00:00" {
+			to = "24:00"
+		}
+		if from >= to || to > "24:00" {
+			return "", fmt.Errorf("%q is not within one day; use the 24-hour clock, and split a night as in 00:00-07:00 and 18:00-24:00", span)
+		}
+		spans[i] = from + "-" + to
 	}
-	return new("{" + strings.Join(limited, ", ") + "}")
+	return strings.Join(spans, " and "), nil
 }
 
-// set changes one key of the owner's policy.
-func (p *Panel) set(r *http.Request) error {
-	reply, err := p.o.Owner.SetPolicy(r.PostForm.Get("key"), valueOf(r.PostForm))
+// hoursOf returns the hours in effect with the days that the owner has changed in a form. Another tab may have changed the others.
+func hoursOf(form url.Values, current policy.Hours) (_ string, err error) {
+	var limited []string
+	for _, d := range week(current, form) {
+		spans := d.Saved
+		if d.Text != form.Get("saved-"+d.Key) {
+			if spans, err = spansOf(d.Text); err != nil {
+				return "", fmt.Errorf("on %s, %w", d.Name, err)
+			}
+		}
+		if spans != "all" {
+			limited = append(limited, d.Key+": "+spans)
+		}
+	}
+	return "{" + strings.Join(limited, ", ") + "}", nil
+}
+
+// set changes one key of the owner's policy, or removes it.
+func (p *Panel) set(r *http.Request) (err error) {
+	key, value := r.PostForm.Get("key"), new(r.PostForm.Get("value"))
+	if current := p.o.Owner.ValidPolicy(); r.PostForm.Has("unset") {
+		value = nil
+	} else if key == "hours" && current != nil {
+		if *value, err = hoursOf(r.PostForm, current.Hours); err != nil {
+			return fmt.Errorf("not saved: %w", err)
+		}
+	}
+	reply, err := p.o.Owner.SetPolicy(key, value)
 	if err != nil {
 		return fmt.Errorf("not saved: %w", err)
 	}

@@ -36,7 +36,7 @@ type noSignals struct{}
 func (noSignals) Changed() <-chan struct{}              { return nil }
 func (noSignals) Observe(time.Time) signals.Observation { return signals.Observation{} }
 
-func newPolicyOwner(t *testing.T, machine string) policyOwner {
+func newPolicyOwner(t testing.TB, machine string) policyOwner {
 	t.Helper()
 	dir := t.TempDir()
 	paths := policy.Paths{Machine: []string{filepath.Join(dir, "machine.yaml")}, Owner: filepath.Join(dir, policy.OwnerFile)}
@@ -58,7 +58,8 @@ func newPolicyOwner(t *testing.T, machine string) policyOwner {
 func hoursForm(monday string) url.Values {
 	form := url.Values{"key": {"hours"}}
 	for _, d := range week(policy.Hours{}, url.Values{"mon": {monday}}) {
-		form.Set(d.Key, d.Hours)
+		form.Set(d.Key, d.Text)
+		form.Set("saved-"+d.Key, d.Saved)
 	}
 	return form
 }
@@ -71,15 +72,17 @@ func TestSettings(t *testing.T) {
 		value   string // of the key afterwards
 		shows   string
 	}{
-		"half the cores":       {"", half, "50%", `value="50%" selected`},
-		"locked":               {"locked: [away]", half, "100%", "IT has locked this setting"},
-		"not among the shares": {"away.cores: 3", url.Values{"key": {"away.cores"}, "unset": {""}}, "3", `value="3" selected`},
-		"awake":                {"", url.Values{"key": {"keep_awake"}, "value": {"true"}}, "true", "You have set this"},
-		"evenings":             {"", hoursForm(" 18:00-24:00 AND 0:00-7:30"), "{mon: 00:00-07:30 and 18:00-24:00}", `value="00:00-07:30 and 18:00-24:00" list`},
-		"IT's hours lifted":    {"hours: {sun: none}", hoursForm("All"), "{}", `name="sun" value="all"`},
-		"over midnight":        {"", hoursForm("18:00-07:00"), "{}", "For a span over midnight write the evening"},
-		"bad input is kept":    {"hours: {mon: none}", hoursForm("evenings"), "{mon: none}", `name="mon" value="evenings"`},
-		"a field is one value": {"", hoursForm("none, tue: none"), "{}", "Not saved: hours.mon"},
+		"half the cores":               {"", half, "50%", `value="50%" selected`},
+		"locked":                       {"locked: [away]", half, "100%", "IT has locked this setting"},
+		"not among the shares":         {"away.cores: 3", url.Values{"key": {"away.cores"}, "unset": {""}}, "3", `value="3" selected`},
+		"awake":                        {"", url.Values{"key": {"keep_awake"}, "value": {"true"}}, "true", "You have set this"},
+		"evenings":                     {"", hoursForm(" 18:00-24:00 AND 0:00-7:30"), "{mon: 00:00-07:30 and 18:00-24:00}", `value="00:00-07:30 and 18:00-24:00" list`},
+		"IT's hours lifted":            {"hours: {mon: none}", url.Values{"key": {"hours"}, "mon": {"All"}, "saved-mon": {"none"}}, "{}", `name="mon" value="all"`},
+		"a day that has changed since": {"hours: {sun: none}", hoursForm("9-17"), "{sun: none, mon: 09:00-17:00}", `name="sun" value="none"`},
+		"over midnight":                {"", hoursForm("18:00-07:00"), "{}", `Not saved: on Monday, "18:00-07:00" is not within one day`},
+		"bad input is kept":            {"hours: {mon: none}", hoursForm("evenings"), "{mon: none}", `name="mon" value="evenings"`},
+		"a field is one value":         {"", hoursForm("none, tue: none"), "{}", "is not understood"},
+		"waking keeps it awake":        {"wake: true", url.Values{"key": {"wake"}, "value": {"true"}}, "true", `<fieldset disabled><legend id="awake">`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newPolicyOwner(t, c.machine)
@@ -98,6 +101,41 @@ func TestThePageSaysSinceWhenTheDayIsRecorded(t *testing.T) {
 		p := newPanel(t, f)
 		if text := ask(p, p.path, nil, nil).Body.String(); !strings.Contains(text, "count since Fri 31 Dec 23:00.") {
 			t.Error(text)
+		}
+	})
+}
+
+func TestTypedHours(t *testing.T) {
+	for typed, want := range map[string]string{
+		"9-17": "09:00-17:00", "09:00–17:00": "09:00-17:00", " 9.30 - 17 ": "09:30-17:00", "18:00-00:00": "18:00-24:00", "0-0": "00:00-24:00", "NONE": "none",
+		"0-7, 18-24": "00:00-07:00 and 18:00-24:00", "0-7; 12-13, and 18-0": "00:00-07:00 and 12:00-13:00 and 18:00-24:00",
+		"9-5": "", "9-9": "", "18-25": "", "18-24:30": "", "9:60-17": "", "9am-5pm": "", "9-17,": "", "9": "", "": "",
+	} {
+		if got, err := spansOf(typed); got != want || (err == nil) != (want != "") {
+			t.Errorf("%q: got %q, %v; want %q", typed, got, err, want)
+		}
+	}
+}
+
+func FuzzTypedHours(f *testing.F) {
+	f.Add("0-7, 18.30–24")
+	o := newPolicyOwner(f, "")
+	f.Fuzz(func(t *testing.T, typed string) {
+		if spans, err := spansOf(typed); err == nil {
+			if _, err := o.SetPolicy("hours", new("{mon: "+spans+"}")); err != nil {
+				t.Errorf("the policy refuses %q, which was typed as %q: %v", spans, typed, err)
+			}
+		}
+	})
+}
+
+func TestLateResumeIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for waited, refused := range map[time.Duration]bool{time.Second: false, resumeLife + time.Second: true} {
+			form := url.Values{"clicked": {time.Now().Add(-waited).Format(time.RFC3339Nano)}}
+			if text := click(newPanel(t, working(time.Now())), "resume", form); strings.Contains(text, "The pause continues") != refused {
+				t.Errorf("after %s:\n%s", waited, text)
+			}
 		}
 	})
 }

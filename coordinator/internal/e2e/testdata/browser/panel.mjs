@@ -94,13 +94,15 @@ await refresh(page);
 await form(page, "Sleep").getByText("You have set this.").waitFor();
 expect("the other tab's cores", await form(page, "Cores").getByRole("combobox").inputValue(), "50%");
 await button(form(page, "Hours"), "Save").click();
-await page.getByText("For a span over midnight").waitFor();
+await page.getByText("is not within one day").waitFor();
 expect("refused input", await page.getByLabel("Monday").inputValue(), "18:00-07:00");
 await expectInView("#problem");
 await look(owner, "panel-settings");
-await page.getByLabel("Monday").fill("18:00-24:00");
-await save(page, "Hours");
-expect("the hours", await setting("hours"), "{sun: 00:00-24:00, mon: 18:00-24:00}");
+await page.getByLabel("Monday").fill("18–24");
+await second.getByLabel("Tuesday").fill("none");
+await save(second, "Hours");
+await Promise.all([page.waitForResponse((r) => r.request().method() === "POST"), button(form(page, "Hours"), "Save").click()]);
+expect("the hours of both tabs", await setting("hours"), "{sun: 00:00-24:00, mon: 18:00-24:00, tue: none}");
 expect("the cores", await setting("away.cores"), "50%");
 expect("keep_awake", await setting("keep_awake"), "false");
 await save(page, "Hours", "Undo my change");
@@ -115,6 +117,8 @@ await page.locator("#settings summary").click();
 const plain = await openPanel({ javaScriptEnabled: false });
 await button(plain.page, "Pause 1 hour").click();
 await plain.page.locator(".why", { hasText: "Paused by the owner until" }).waitFor();
+await plain.page.locator("#settings summary").click();
+await save(plain.page, "Cores");
 await plain.context.close();
 
 const expectOutOfDate = async (notice) => {
@@ -125,11 +129,17 @@ const expectOutOfDate = async (notice) => {
   await look(owner, "panel-" + notice.slice(1));
 };
 
+// A Resume that a hung agent gets late does not overtake the Stop after it.
+await button(page, "Resume").and(page.locator(":enabled")).waitFor();
 await act("hang");
+const stopSent = page.waitForRequest("**/stop");
+await page.evaluate(() => { for (const name of [".go", ".stop"]) document.querySelector("button" + name).click(); });
+await stopSent;
 await expectOutOfDate("#hung");
 await act("continue");
-await awaitState(page, "Paused");
+await page.getByText("All jobs are stopped.").waitFor();
 await page.locator("#hung").waitFor({ state: "hidden" });
+expect("the pause after a hang", JSON.stringify(await pause()), '{"until":null,"stopped":true}');
 await look(owner, "panel-paused");
 
 await act("restart");
