@@ -47,7 +47,6 @@ func TestReadErrorsReachTheCaller(t *testing.T) {
 	errorOf := func(_ any, err error) error { return err }
 	for name, err := range map[string]error{
 		"list":     errorOf(c.pageJobs()),
-		"job":      errorOf(c.pageJob(id)),
 		"search":   errorOf(c.findJobs(id.String())),
 		"details":  errorOf(c.details(t.Context(), id)),
 		"status":   c.addJobs(&gridv1.CoordinatorStatus{}),

@@ -39,7 +39,7 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 		c.results = browse.New(connect, c.gather.Shards, c.log.With("component", "page"))
 		c.page, err = web.New(web.Options{
 			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Audit: c.auditPage, Grid: web.Grid{
-				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Find: c.findJobs, Details: c.details,
+				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Find: c.findJobs, Details: c.details,
 				Members: c.node.Members, Revoked: func(id jobs.KeyID) bool { return c.node.Revocations().Has(id) }, Harvest: c.book.Harvest, Costs: prices,
 				Working: c.working, Problems: c.pageProblems, Results: c.results, Machines: c.inventory.Machines, Groups: machineGroups.ByMachine,
 				Rollout: c.upgrades.Describe, IdleTime: c.book.IdleTime, Downloaded: c.onDownload,
@@ -103,15 +103,6 @@ func (c *Coordinator) pageJobs() ([]web.Job, error) {
 	}
 	slices.Reverse(out)
 	return out, nil
-}
-
-func (c *Coordinator) pageJob(id jobs.JobID) (web.Job, error) {
-	j, err := c.node.Store.Job(id)
-	if err != nil {
-		return web.Job{}, err
-	}
-	row, _, err := c.webJobWithFamily(j)
-	return row, err
 }
 
 func (c *Coordinator) findJobs(prefix string) ([]web.Job, error) {

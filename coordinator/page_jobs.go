@@ -86,8 +86,5 @@ func commandOf(m *manifest.Manifest) string {
 	if len(m.Args) == 3 && m.Args[0] == "bash" && m.Args[1] == "-c" {
 		text = strings.ReplaceAll(m.Args[2], "$${", "${") // The script is the line that the user typed.
 	}
-	if start := program.Brief(text, maxCommand); start != text {
-		return start + "…"
-	}
-	return text
+	return program.Shorten(text, maxCommand)
 }

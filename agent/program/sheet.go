@@ -135,6 +135,14 @@ func Brief(text string, most int) string {
 	return strings.ToValidUTF8(line[:min(len(line), most)], "?")
 }
 
+// Shorten is Brief, with an ellipsis if that is not the whole text.
+func Shorten(text string, most int) string {
+	if start := Brief(text, most); start != text {
+		return start + "…"
+	}
+	return text
+}
+
 // Count returns such as "1 unit" and "2 units".
 func Count[N int | uint32 | uint64](n N, noun string) string {
 	if n != 1 {

@@ -11,6 +11,7 @@
 package panel
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -52,8 +53,6 @@ const (
 	jobsShown = 20
 	// redecideTimeout bounds how long a click waits for its effect.
 	redecideTimeout = 3 * time.Second
-	// resumeLife is shorter than the time for which refresh.js waits before it sends the next click.
-	resumeLife = 7 * time.Second
 )
 
 // Owner is what the page asks and tells; see owner.Owner.
@@ -94,8 +93,9 @@ type Panel struct {
 	form     string // the word in every form
 
 	failed atomic.Pointer[failure]
+	latest atomic.Pointer[command] // nil before the first
 
-	mu      sync.Mutex // guards tickets
+	mu      sync.Mutex // guards tickets, and changes of latest
 	tickets map[string]time.Time
 }
 
@@ -103,6 +103,12 @@ type Panel struct {
 type failure struct {
 	message string
 	form    url.Values
+}
+
+// command is a click on Pause, Stop or Resume.
+type command struct {
+	clicked time.Time
+	apply   func() error
 }
 
 // New listens on loopback. Serve it with Run.
@@ -165,7 +171,7 @@ func (p *Panel) handler() http.Handler {
 	mux.HandleFunc("GET /style.css", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "style.css") })
 	mux.HandleFunc("GET /refresh.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "refresh.js") })
 	for name, do := range map[string]func(*http.Request) error{
-		"pause": p.pause, "resume": p.resume, "stop": p.stop, "seen": p.seen, "set": p.set,
+		"pause": p.inOrder(p.pause), "resume": p.inOrder(p.resume), "stop": p.inOrder(p.stop), "seen": p.seen, "set": p.set,
 	} {
 		mux.HandleFunc("POST "+p.path+name, p.change(do))
 	}
@@ -245,6 +251,25 @@ func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
 	return p.path + "?failed"
 }
 
+// inOrder lets the last click win, although an agent that has hung gets the waiting clicks in any order. It holds no lock during
+// a command, so that a hanging disk delays no pause.
+func (p *Panel) inOrder(do func(*http.Request) error) func(*http.Request) error {
+	return func(r *http.Request) (err error) {
+		clicked, noTime := time.Parse(time.RFC3339, r.PostForm.Get("clicked")) // Only the script sends it.
+		p.mu.Lock()
+		latest := cmp.Or(p.latest.Load(), &command{})
+		if clockWentBack := time.Now().Before(latest.clicked); noTime != nil || clockWentBack || !clicked.Before(latest.clicked) {
+			p.latest.Store(&command{clicked, func() error { return do(r) }})
+		}
+		p.mu.Unlock()
+		for applied := (*command)(nil); applied != p.latest.Load(); {
+			applied = p.latest.Load()
+			err = applied.apply()
+		}
+		return err
+	}
+}
+
 func (p *Panel) pause(r *http.Request) error {
 	until, err := untilOf(r.PostForm.Get("until"), p.now())
 	if err != nil {
@@ -269,11 +294,7 @@ func untilOf(word string, now time.Time) (time.Time, error) {
 	return time.Time{}, jobs.Errorf(jobs.Invalid, "a pause until %.20q: expected hour, tomorrow or resume", word)
 }
 
-// resume refuses a click that has waited for a hung agent, because it could otherwise overtake a later pause.
-func (p *Panel) resume(r *http.Request) error {
-	if clicked, err := time.Parse(time.RFC3339, r.PostForm.Get("clicked")); err == nil && time.Since(clicked) > resumeLife {
-		return errors.New("the pause continues, because the agent answered Resume too late")
-	}
+func (p *Panel) resume(*http.Request) error {
 	_, err := p.o.Owner.Resume()
 	return err
 }

@@ -1,7 +1,6 @@
 package panel
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -16,12 +15,16 @@ import (
 // dayHours is the text field of one weekday. Saved is the value in effect, and Text is the field's content.
 type dayHours struct{ Name, Key, Saved, Text string }
 
-// week lists the days from Monday. refused is a form that was not saved, whose text is shown again; it may be nil.
-func week(hours policy.Hours, refused url.Values) (days []dayHours) {
+// week lists the days from Monday, with the text of those that the owner has changed in a form. Another tab may have changed the
+// other days since, so they get the hours in effect. form may be nil.
+func week(hours policy.Hours, form url.Values) (days []dayHours) {
 	for i := range 7 {
-		d := (time.Monday + time.Weekday(i)) % 7
-		key := strings.ToLower(d.String()[:3])
-		days = append(days, dayHours{d.String(), key, hours.On(d), cmp.Or(refused.Get(key), hours.On(d))})
+		weekday := (time.Monday + time.Weekday(i)) % 7
+		d := dayHours{weekday.String(), strings.ToLower(weekday.String()[:3]), hours.On(weekday), hours.On(weekday)}
+		if form.Get(d.Key) != form.Get("saved-"+d.Key) {
+			d.Text = form.Get(d.Key)
+		}
+		days = append(days, d)
 	}
 	return days
 }
@@ -55,15 +58,13 @@ func spansOf(typed string) (string, error) {
 	return strings.Join(spans, " and "), nil
 }
 
-// hoursOf returns the hours in effect with the days that the owner has changed in a form. Another tab may have changed the others.
-func hoursOf(form url.Values, current policy.Hours) (_ string, err error) {
+// hoursOf returns the policy's value for a week.
+func hoursOf(days []dayHours) (string, error) {
 	var limited []string
-	for _, d := range week(current, form) {
-		spans := d.Saved
-		if d.Text != form.Get("saved-"+d.Key) {
-			if spans, err = spansOf(d.Text); err != nil {
-				return "", fmt.Errorf("on %s, %w", d.Name, err)
-			}
+	for _, d := range days {
+		spans, err := spansOf(d.Text)
+		if err != nil {
+			return "", fmt.Errorf("on %s, %w", d.Name, err)
 		}
 		if spans != "all" {
 			limited = append(limited, d.Key+": "+spans)
@@ -78,7 +79,7 @@ func (p *Panel) set(r *http.Request) (err error) {
 	if current := p.o.Owner.ValidPolicy(); r.PostForm.Has("unset") {
 		value = nil
 	} else if key == "hours" && current != nil {
-		if *value, err = hoursOf(r.PostForm, current.Hours); err != nil {
+		if *value, err = hoursOf(week(current.Hours, r.PostForm)); err != nil {
 			return fmt.Errorf("not saved: %w", err)
 		}
 	}

@@ -3,10 +3,12 @@ package panel
 import (
 	"html"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -129,13 +131,49 @@ func FuzzTypedHours(f *testing.F) {
 	})
 }
 
-func TestLateResumeIsRefused(t *testing.T) {
+func TestRefusedHoursShowAnotherTabsDay(t *testing.T) {
+	text := click(newPanel(t, newPolicyOwner(t, "hours: {wed: none}")), "set", hoursForm("9-5"))
+	if !strings.Contains(text, `name="mon" value="9-5"`) || !strings.Contains(text, `name="wed" value="none"`) {
+		t.Error(text)
+	}
+}
+
+func TestTheLastClickWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for waited, refused := range map[time.Duration]bool{time.Second: false, resumeLife + time.Second: true} {
-			form := url.Values{"clicked": {time.Now().Add(-waited).Format(time.RFC3339Nano)}}
-			if text := click(newPanel(t, working(time.Now())), "resume", form); strings.Contains(text, "The pause continues") != refused {
-				t.Errorf("after %s:\n%s", waited, text)
+		p := newPanel(t, working(time.Now()))
+		var state atomic.Value
+		press := func(name string, ago, takes time.Duration) {
+			r := &http.Request{PostForm: url.Values{"clicked": {time.Now().Add(-ago).Format(time.RFC3339Nano)}}}
+			err := p.inOrder(func(*http.Request) error {
+				time.Sleep(takes)
+				state.Store(name)
+				return nil
+			})(r)
+			if err != nil {
+				t.Error(err)
 			}
 		}
+		expect := func(when, want string) {
+			if time.Sleep(time.Minute); state.Load() != want {
+				t.Errorf("%s: %s has won, want %s", when, state.Load(), want)
+			}
+		}
+		press("stop", time.Second, 0)
+		press("pause", 9*time.Second, 0)
+		expect("an earlier click arrives later", "stop")
+
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			press("resume", time.Second, time.Second)
+		}()
+		synctest.Wait()
+		press("second stop", 0, 0)
+		<-done
+		expect("an earlier click ends later", "second stop")
+
+		press("resume", -time.Hour, 0)
+		press("pause", 0, 0)
+		expect("the clock was set back", "pause")
 	})
 }

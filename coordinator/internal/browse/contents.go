@@ -1,47 +1,50 @@
 package browse
 
 import (
+	"maps"
 	"path"
-	"slices"
 	"sync"
 
+	"idlegrid/jobs/lists"
 	"idlegrid/jobs/record"
 )
-
-// maxCountedNames bounds the memory for a job whose units have files of different names.
-const maxCountedNames = 1000
 
 // contents summarises the results of a job's units. Only add may be called concurrently.
 type contents struct {
 	mu        sync.Mutex
-	units     int
 	printed   bool           // some unit has standard output
 	mostFiles int            // in one unit
-	names     map[string]int // how many units have a result file of each name
+	first     []string       // the files of the first unit
+	fitting   map[string]int // its keys are the patterns that match exactly one file of every unit
+}
+
+// patternsOf returns a file's name, and wider and wider globs that match it.
+func patternsOf(name string) []string {
+	return []string{name, path.Join(path.Dir(name), "*"+path.Ext(name)), "**/*" + path.Ext(name)}
 }
 
 func (c *contents) add(o *record.OutcomeStream) {
+	names, matches := lists.Map(o.Files, func(f record.StreamFile) string { return f.Path }), map[string]int{}
+	for _, name := range names {
+		for _, pattern := range patternsOf(name) {
+			matches[pattern]++
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.names == nil {
-		c.names = map[string]int{}
+	if c.fitting == nil {
+		c.first, c.fitting = names, matches
 	}
-	c.units, c.printed, c.mostFiles = c.units+1, c.printed || o.Stdout.Size > 0, max(c.mostFiles, len(o.Files))
-	for _, f := range o.Files {
-		if c.names[f.Path] > 0 || len(c.names) < maxCountedNames {
-			c.names[f.Path]++
-		}
-	}
+	c.printed, c.mostFiles = c.printed || o.Stdout.Size > 0, max(c.mostFiles, len(names))
+	maps.DeleteFunc(c.fitting, func(pattern string, _ int) bool { return matches[pattern] != 1 })
 }
 
-// choices returns the names of the files that every unit has, and a glob for each extension of the others.
+// choices returns the narrowest fitting pattern of each file that has one.
 func (c *contents) choices() (all []string) {
-	for name, units := range c.names {
-		if units < c.units {
-			name = "**/*" + path.Ext(name)
+	for _, name := range c.first {
+		if pattern, ok := lists.Find(patternsOf(name), func(p string) bool { return c.fitting[p] > 0 }); ok {
+			all = append(all, pattern)
 		}
-		all = append(all, name)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return all
 }

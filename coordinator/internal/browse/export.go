@@ -71,8 +71,10 @@ func (r *Reader) Rows(ctx context.Context, id jobs.JobID, options RowsOptions, t
 			return fileErr
 		}
 	}
-	if cause, ok := errors.AsType[table.JoinError](err); ok {
+	if cause, ok := errors.AsType[table.JoinError](err); ok && options.From == "" {
 		return RowsError{cause, seen.choices()}
+	} else if ok { // The download may have ended before all units were seen.
+		return RowsError{JoinError: cause}
 	}
 	return err
 }

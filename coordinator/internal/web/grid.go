@@ -22,8 +22,6 @@ type Grid struct {
 	Jobs func() ([]Job, error) // the live ones within MaxEndedJobs, the newest first; it must not block
 	// Find returns the live jobs whose IDs have a prefix, including those that Jobs leaves out.
 	Find func(prefix string) ([]Job, error)
-	// Job returns a live job; an error of kind jobs.NotFound says that there is none.
-	Job func(jobs.JobID) (Job, error)
 	// Details returns what there is to know of a job. It may ask agents.
 	Details func(context.Context, jobs.JobID) (*Details, error)
 	Members func() []peer.Member

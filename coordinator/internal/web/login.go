@@ -159,12 +159,8 @@ func (p *Page) open(who identity.Caller, req *gridv1.OpenRequest) (*gridv1.OpenR
 		if id, err = jobs.JobIDFromBytes(req.GetJob()); err != nil {
 			return nil, err
 		}
-		j, err := p.o.Grid.Job(id)
-		if err != nil && jobs.KindOf(err) != jobs.NotFound {
+		if _, err := p.findJob(id.String(), &login{who: who}); err != nil {
 			return nil, err
-		}
-		if err != nil || who.Role != peer.Operator && j.Submitter != who.ID {
-			return nil, jobs.Errorf(jobs.NotFound, "no live job %s of yours is known here", id.Short())
 		}
 	}
 	ticket, ends, err := p.logins.ticket(who, id, time.Now())

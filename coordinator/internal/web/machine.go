@@ -19,7 +19,6 @@ const inspectTimeout = 10 * time.Second
 // machineView is one machine of the inventory.
 type machineView struct {
 	machineRow
-	Owned      bool        // it may have an owner, who sees who has looked
 	Inspection *inspection // the last one of this login, or nil
 }
 
@@ -45,7 +44,7 @@ func (p *Page) machine(name string, l *login) (*machineView, error) {
 	if i < 0 {
 		return nil, jobs.Errorf(jobs.NotFound, "machine %s is not enrolled", id.Short())
 	}
-	v := &machineView{machineRow: rows[i], Owned: rows[i].Class != peer.AlwaysOn.String()}
+	v := &machineView{machineRow: rows[i]}
 	if last, ok := l.inspected.Load(v.ID); ok {
 		v.Inspection = last.(*inspection)
 	}

@@ -42,9 +42,6 @@ func (g group) hasOwners() bool { return g.Agents > g.AlwaysOn }
 // Few reports whether so few machines have an owner that the group's offer would show when they are away.
 func (g group) Few() bool { return g.hasOwners() && g.Agents-g.AlwaysOn < groupOf }
 
-// Percent is how many of the group offer cores.
-func (g group) Percent() int { return 100 * g.Offering / max(1, g.Agents) }
-
 // machineOf is a group of one.
 func machineOf(m peer.Member) group {
 	g := group{Agents: 1}

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"idlegrid/jobs"
 )
 
 func TestAReadErrorIsShownAsAnError(t *testing.T) {
@@ -14,7 +12,6 @@ func TestAReadErrorIsShownAsAnError(t *testing.T) {
 	p := newPage(t, f, func(o *Options) {
 		o.Grid.Jobs = func() ([]Job, error) { return nil, failure }
 		o.Grid.Find = func(string) ([]Job, error) { return nil, failure }
-		o.Grid.Job = func(jobs.JobID) (Job, error) { return Job{}, failure }
 	})
 	b, id := logIn(t, p, operator()), f.jobs[0].ID
 	for _, path := range []string{"/", "/jobs", "/jobs/" + id.String()} {

@@ -101,13 +101,7 @@ func (p *Page) showUnits(r *resultsRequest) error {
 	return nil
 }
 
-// shorten returns the start of a text's first line, with an ellipsis if that is not the whole text.
-func shorten(text string) string {
-	if start := program.Brief(text, maxListedText); start != text {
-		return start + "…"
-	}
-	return text
-}
+func shorten(text string) string { return program.Shorten(text, maxListedText) }
 
 // explanation returns an error and its hint as sentences, or "" for nil.
 func explanation(err error) string {

@@ -86,14 +86,6 @@ func (f *fakeGrid) grid() Grid {
 		Find: func(prefix string) ([]Job, error) {
 			return slices.DeleteFunc(slices.Clone(f.jobs), func(j Job) bool { return !strings.HasPrefix(j.ID.String(), prefix) }), nil
 		},
-		Job: func(id jobs.JobID) (Job, error) {
-			for _, j := range f.jobs {
-				if j.ID == id {
-					return j, nil
-				}
-			}
-			return Job{}, jobs.Errorf(jobs.NotFound, "no job")
-		},
 		Details: func(context.Context, jobs.JobID) (*Details, error) { return f.details, f.fails },
 		Members: func() []peer.Member { return f.members }, Revoked: func(id jobs.KeyID) bool { return id == f.revoked }, Inspect: f.inspect, Harvest: f.harvest,
 		Working: func() (int, int) { return 3, 16 }, Problems: func() []string { return []string{"the disk is full"} }, Results: f.results,

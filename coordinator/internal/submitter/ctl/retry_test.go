@@ -165,6 +165,10 @@ func retryWithoutSeal(d *desk) {
 			return "gridctl retry study --wait"
 		},
 		func() string {
+			d.expect(exitIncomplete, "gridctl submit job.yaml --wait --seal=false -d again")
+			return d.expect(exitIncomplete, "gridctl retry study --wait").hinted("to rerun the failed units")[0]
+		},
+		func() string {
 			d.interrupt("gridctl submit job.yaml --wait -d c")
 			return "gridctl retry study --wait --seal=false"
 		},

@@ -37,10 +37,7 @@ func DescribeParameters(p Parameters, unit uint64) string {
 		pairs = append(pairs, name+"="+values[i])
 	}
 	text := strings.Join(pairs, ", ")
-	if start := program.Brief(text, maxBytes); start != text {
-		return start + "…"
-	}
-	return text
+	return program.Shorten(text, maxBytes)
 }
 
 // SetParameters makes units.json and each new meta.json show the units' parameters. Call it before Put and Save.

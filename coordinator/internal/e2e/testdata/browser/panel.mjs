@@ -137,8 +137,8 @@ await page.evaluate(() => { for (const name of [".go", ".stop"]) document.queryS
 await stopSent;
 await expectOutOfDate("#hung");
 await act("continue");
-await page.getByText("All jobs are stopped.").waitFor();
 await page.locator("#hung").waitFor({ state: "hidden" });
+await page.getByText("All jobs are stopped.").waitFor();
 expect("the pause after a hang", JSON.stringify(await pause()), '{"until":null,"stopped":true}');
 await look(owner, "panel-paused");
 

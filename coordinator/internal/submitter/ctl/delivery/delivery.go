@@ -50,9 +50,10 @@ type delivery struct {
 	manifest *manifest.Manifest
 
 	// These are nil unless the results come from the grid.
-	login   *logins.Login
-	job     *job.Job
-	waiting *jobview.WaitDisplay
+	login        *logins.Login
+	job          *job.Job
+	waiting      *jobview.WaitDisplay
+	sealArgument string // as the user gave it
 }
 
 func newDelivery(con *console.Console, r Request, m *manifest.Manifest) *delivery {
@@ -79,7 +80,7 @@ func FromGrid(ctx context.Context, con *console.Console, login *logins.Login, j 
 		return err
 	}
 	d := newDelivery(con, r, j.Manifest())
-	d.login, d.job = login, j
+	d.login, d.job, d.sealArgument = login, j, r.Options.sealArgument()
 	d.Options.Dir = cmp.Or(d.Options.Dir, deliver.DefaultDir(j.Manifest()))
 	if d.Options.Seal == deliver.SealAsk && !con.MayAsk() {
 		d.Options.Seal = deliver.SealNever

@@ -33,10 +33,15 @@ func (d *delivery) retryCommand() string {
 	if isDefault && d.Claim == nil && (endedCommand(d.job) != nil || IsInterrupted(d.login, d.job)) {
 		flags = " -d " + wording.QuotePath(o.Dir) + flags // Otherwise retry would deliver as that command did.
 	}
-	if d.Claim != nil && o.Seal == deliver.SealNever {
-		flags += " --seal=false"
+	return command + " --wait" + flags + d.sealArgument
+}
+
+// sealArgument returns --seal=false if the user has given that flag, and otherwise "".
+func (o *Options) sealArgument() string {
+	if o.Seal == deliver.SealNever {
+		return " --seal=false"
 	}
-	return command + " --wait" + flags
+	return ""
 }
 
 // HasDestination reports whether the user's flags say where the results go, and in which form.
@@ -80,7 +85,7 @@ func (o *Options) Inherit(con *console.Console, j *job.Job) error {
 	if o.Temporary = false; o.Seal == deliver.SealSoon { // The user has given no --seal.
 		o.Seal = earlier.Seal
 	}
-	flags := o.folderArguments(j) + ExportArguments(o.exportsFromShell())
+	flags := o.folderArguments(j) + ExportArguments(o.exportsFromShell()) + o.sealArgument()
 	if ended.Superseded && o.Any() {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "a later command has run in %s, and this job's results could replace its files", ended.Folder),
 			"to write only a results folder, add -d FOLDER; to deliver as the job's command did, add:%s", flags)
