@@ -252,17 +252,21 @@ func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
 }
 
 // inOrder lets the last click win, although an agent that has hung gets the waiting clicks in any order. It holds no lock during
-// a command, so that a hanging disk delays no pause.
+// a command, so that a hanging disk delays no pause. Without scripts, Resume counts from when its page was made, and a pause from now.
 func (p *Panel) inOrder(do func(*http.Request) error) func(*http.Request) error {
 	return func(r *http.Request) (err error) {
-		clicked, noTime := time.Parse(time.RFC3339, r.PostForm.Get("clicked")) // Only the script sends it.
+		clicked, noTime := time.Parse(time.RFC3339, r.PostForm.Get("clicked"))
+		if noTime != nil {
+			clicked = time.Now()
+		}
 		p.mu.Lock()
 		latest := cmp.Or(p.latest.Load(), &command{})
-		if clockWentBack := time.Now().Before(latest.clicked); noTime != nil || clockWentBack || !clicked.Before(latest.clicked) {
-			p.latest.Store(&command{clicked, func() error { return do(r) }})
+		overtaken := clicked.Before(latest.clicked) && !time.Now().Before(latest.clicked) // unless the clock was set back
+		if !overtaken {
+			p.latest.Store(&command{clicked.Round(0), func() error { return do(r) }})
 		}
 		p.mu.Unlock()
-		for applied := (*command)(nil); applied != p.latest.Load(); {
+		for applied := (*command)(nil); !overtaken && applied != p.latest.Load(); {
 			applied = p.latest.Load()
 			err = applied.apply()
 		}

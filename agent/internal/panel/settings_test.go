@@ -1,12 +1,14 @@
 package panel
 
 import (
+	"fmt"
 	"html"
 	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -175,5 +177,24 @@ func TestTheLastClickWins(t *testing.T) {
 		press("resume", -time.Hour, 0)
 		press("pause", 0, 0)
 		expect("the clock was set back", "pause")
+	})
+}
+
+// Without scripts, the Resume of a page never ends a pause that came after the page.
+func TestResumeOfAnOlderPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := working(time.Now())
+		p := newPanel(t, f)
+		resumeOf := func(page string) url.Values {
+			return url.Values{"clicked": {regexp.MustCompile(`name="clicked" value="(.*?)"`).FindStringSubmatch(page)[1]}}
+		}
+		older := click(p, "pause", url.Values{"until": {"hour"}})
+		time.Sleep(time.Second)
+		newer := click(p, "stop", url.Values{})
+		click(p, "resume", resumeOf(older))
+		click(p, "resume", resumeOf(newer))
+		if got := fmt.Sprint(f.told); got != "[pause until 1 Jan 01:00 stop until resumed resume]" {
+			t.Errorf("the owner's side got %s", got)
+		}
 	})
 }

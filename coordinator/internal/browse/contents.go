@@ -20,6 +20,9 @@ type contents struct {
 
 // patternsOf returns a file's name, and wider and wider globs that match it.
 func patternsOf(name string) []string {
+	if path.Ext(name) == "" {
+		return []string{name}
+	}
 	return []string{name, path.Join(path.Dir(name), "*"+path.Ext(name)), "**/*" + path.Ext(name)}
 }
 

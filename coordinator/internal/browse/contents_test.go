@@ -16,11 +16,12 @@ func TestChoicesFitEveryUnit(t *testing.T) {
 			{Path: fmt.Sprintf("a%d.log", unit)},
 			{Path: fmt.Sprintf("b%d.log", unit)},
 			{Path: fmt.Sprintf("out/r%d.csv", unit)},
+			{Path: fmt.Sprint("out/s", unit)},
 			{Path: "summary.csv"},
 		}}
 		c.add(o.Stream())
 	}
-	if got, want := c.choices(), []string{"**/*.json", "out/*.csv", "summary.csv"}; !slices.Equal(got, want) || c.printed || c.mostFiles != 5 {
+	if got, want := c.choices(), []string{"**/*.json", "out/*.csv", "summary.csv"}; !slices.Equal(got, want) || c.printed || c.mostFiles != 6 {
 		t.Errorf("got %q, want %q; printed: %v, most files: %d", got, want, c.printed, c.mostFiles)
 	}
 }

@@ -131,7 +131,7 @@ func completionOf(j Job) completion {
 }
 
 func (p *Page) jobs(query url.Values, l *login) (*jobsView, error) {
-	v := &jobsView{pager: pager{Noun: "job"}, Search: clip(strings.TrimSpace(query.Get("q"))), State: query.Get("state"), Everyone: l.operator()}
+	v := &jobsView{pager: pager{Noun: "job"}, Search: program.Brief(strings.TrimSpace(query.Get("q")), maxSearch), State: query.Get("state"), Everyone: l.operator()}
 	if !slices.Contains(States(), v.State) {
 		v.State = ""
 	}
@@ -175,9 +175,6 @@ func (p *Page) jobs(query url.Values, l *login) (*jobsView, error) {
 	v.States = slices.Insert(v.States, 0, stateLink{Address: address("/jobs", keep(""), 1), Count: sum})
 	return v, nil
 }
-
-// clip cuts a text that somebody typed.
-func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxSearch)], "") }
 
 // matches reports whether a job is one that somebody searches for: by its name, its shown command, its submitter, or
 // the beginning of its ID.

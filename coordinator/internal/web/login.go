@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -182,10 +183,11 @@ func (p *Page) open(who identity.Caller, req *gridv1.OpenRequest) (*gridv1.OpenR
 
 // cookieName is of this port alone: cookies do not know ports, and other programs on the machine may have theirs.
 func (p *Page) cookieName() string {
+	name := fmt.Sprint("idlegrid_", p.listener.Addr().(*net.TCPAddr).Port)
 	if p.names.secure {
-		return "__Host-idlegrid_" + p.port()
+		return "__Host-" + name
 	}
-	return "idlegrid_" + p.port()
+	return name
 }
 
 func (p *Page) setCookie(w http.ResponseWriter, value string, ends time.Time) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -89,7 +90,7 @@ func (r *machineRow) matches(search string) bool {
 
 // machines lists the faulty machines first, and otherwise by host name. Only operators may see the result.
 func (p *Page) machines(members []peer.Member, query url.Values) *machinesView {
-	v := &machinesView{pager: pager{Noun: "machine"}, Search: clip(strings.TrimSpace(query.Get("q")))}
+	v := &machinesView{pager: pager{Noun: "machine"}, Search: program.Brief(strings.TrimSpace(query.Get("q")), maxSearch)}
 	groups, err := p.o.Grid.Groups()
 	if err != nil {
 		v.Problem = err.Error()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"embed"
-	"net"
 	"net/http"
 	"net/url"
 	"path"
@@ -56,11 +55,6 @@ func (p *Page) guard(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-func (p *Page) port() string {
-	_, port, _ := net.SplitHostPort(p.listener.Addr().String())
-	return port
 }
 
 // known calls f for those who were let in.
