@@ -180,7 +180,7 @@ func TestTheLastClickWins(t *testing.T) {
 	})
 }
 
-// Without scripts, the Resume of a page never ends a pause that came after the page.
+// Without scripts, the Resume of a page does not undo a click that came after the page.
 func TestResumeOfAnOlderPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := working(time.Now())

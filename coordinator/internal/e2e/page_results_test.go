@@ -106,7 +106,7 @@ func (g *grid) checkStatesAgree() {
 			return strings.Contains(list, "state "+state) && strings.Contains(list, fmt.Sprintf(`>%d<span class="soft"> of </span>%d<`, accepted, units)) &&
 				line.MatchString(g.must("gridcoordinator", "status", "--state", g.coordinator.state).stdout)
 		})
-		g.must("gridctl", "status", id.String()).says(g.t, state, fmt.Sprint(accepted, "/", units))
+		g.must("gridctl", "status", id.String()).printed(g.t, fmt.Sprintf(`%s +%d/%d`, state, accepted, units))
 	}
 	held := g.submit(g.job("endless", 1, 1e15, ""))
 	g.must("gridctl", "hold", held.String())
