@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -141,6 +142,12 @@ func Shorten(text string, most int) string {
 		return start + "…"
 	}
 	return text
+}
+
+// Capitalize turns a text's first letter into upper case.
+func Capitalize(text string) string {
+	_, size := utf8.DecodeRuneInString(text)
+	return strings.ToUpper(text[:size]) + text[size:]
 }
 
 // Count returns such as "1 unit" and "2 units".

@@ -126,3 +126,54 @@ func save(dir *os.Root, name string, value any) error {
 	}
 	return durable.WriteFile(dir, name, append(text, '\n'), 0o600)
 }
+
+// SaveFigures writes the figures if they changed. Call it after Run for units that ended later.
+func (h *Harvest) SaveFigures(now time.Time) error {
+	h.mu.Lock()
+	if !h.changed {
+		h.mu.Unlock()
+		return nil
+	}
+	figures := h.figures.dated(now, &h.kept)
+	h.changed, h.saved = false, now
+	h.mu.Unlock()
+	err := h.write(figuresFile, figures)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err != nil {
+		h.changed = true
+		return err
+	}
+	h.kept = figures
+	return nil
+}
+
+// Ended counts a unit that ended here, after so much CPU time. That of one that failed was of no use.
+func (h *Harvest) Ended(cpu time.Duration, failed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if failed {
+		h.figures.Failed++
+	} else {
+		h.figures.Units++
+		h.figures.addUseful(cpu, time.Now())
+	}
+	h.changed = true
+}
+
+// Checkpointed counts the CPU time that an interrupted unit has left in a checkpoint, from which any PC can resume.
+func (h *Harvest) Checkpointed(cpu time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.figures.addUseful(cpu, time.Now())
+	h.changed = true
+}
+
+// CountExtra adds to the CPU time that kept units have saved, and to that which copies have used.
+func (h *Harvest) CountExtra(saved, copied time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.figures.KeptCPU += saved
+	h.figures.CopyCPU += copied
+	h.changed = true
+}

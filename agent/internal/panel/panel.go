@@ -235,7 +235,7 @@ func (p *Panel) change(do func(*http.Request) error) http.HandlerFunc {
 	}
 }
 
-// carryOut does what a button says, waits for the effect, and returns the address of the page that shows it.
+// carryOut handles a click, waits for the effect, and returns the address of the page that shows it.
 func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
 	err := do(r)
 	ctx, cancel := context.WithTimeout(r.Context(), redecideTimeout)
@@ -247,7 +247,7 @@ func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
 		return p.path
 	}
 	p.o.Log.Warn("the owner's request from the panel failed", "err", err)
-	p.failed.Store(&failure{strings.TrimSpace(capitalize(err.Error()) + ". " + capitalize(jobs.HintOf(err))), r.PostForm})
+	p.failed.Store(&failure{strings.TrimSpace(program.Capitalize(err.Error()) + ". " + program.Capitalize(jobs.HintOf(err))), r.PostForm})
 	return p.path + "?failed"
 }
 
@@ -255,8 +255,8 @@ func (p *Panel) carryOut(r *http.Request, do func(*http.Request) error) string {
 // a command, so that a hanging disk delays no pause. Without scripts, Resume counts from when its page was made, and a pause from now.
 func (p *Panel) inOrder(do func(*http.Request) error) func(*http.Request) error {
 	return func(r *http.Request) (err error) {
-		clicked, noTime := time.Parse(time.RFC3339, r.PostForm.Get("clicked"))
-		if noTime != nil {
+		clicked, parseErr := time.Parse(time.RFC3339, r.PostForm.Get("clicked"))
+		if parseErr != nil { // The form has no time.
 			clicked = time.Now()
 		}
 		p.mu.Lock()

@@ -97,7 +97,7 @@ func (p *Panel) view(r *http.Request) *view {
 	look := p.o.Owner.Look(r.Context())
 	v := &view{
 		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") != "no", Look: look,
-		Title: capitalize(look.GetState()), Why: harvest.WithoutState(look.GetWhy()),
+		Title: program.Capitalize(look.GetState()), Why: harvest.WithoutState(look.GetWhy()),
 		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(), Organisation: p.o.Organisation(),
 		FrozenMemory: p.o.Owner.FrozenMemory(),
 	}
@@ -120,10 +120,6 @@ func (p *Panel) view(r *http.Request) *view {
 		v.History, v.Missing = &gridv1.HistoryReply{}, err.Error()
 	}
 	return v
-}
-
-func capitalize(text string) string {
-	return strings.ToUpper(text[:min(1, len(text))]) + text[min(1, len(text)):]
 }
 
 // modeTexts say what work does by a decision.

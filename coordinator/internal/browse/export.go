@@ -29,7 +29,7 @@ type Destination func(partial bool) io.Writer
 
 // Table writes the same CSV as gridctl results --table.
 func (r *Reader) Table(ctx context.Context, id jobs.JobID, to Destination) error {
-	return r.withOutput(ctx, id, "", &contents{}, func(o output) error { return table.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
+	return r.withOutput(ctx, id, "", nil, func(o output) error { return table.WriteCSV(to(o.partial), o.rows, o.parameters, o.spool) })
 }
 
 // DoubtfulHeaderError means that the first line of a unit's output looks like data. Header is that line, and is untrusted.
@@ -55,26 +55,26 @@ type RowsOptions struct {
 	TrustHeader bool
 }
 
-// anyFile is the glob for a unit's only result file.
-const anyFile = "**"
-
 // Rows writes the same CSV as gridctl results --table --rows. After a RowsError or a DoubtfulHeaderError, it has written nothing.
 func (r *Reader) Rows(ctx context.Context, id jobs.JobID, options RowsOptions, to Destination) error {
 	join := func(from string, seen *contents) error {
-		return r.withOutput(ctx, id, from, seen, func(o output) error { return o.writeRows(options.TrustHeader, to) })
+		err := r.withOutput(ctx, id, from, seen, func(o output) error { return o.writeRows(options.TrustHeader, to) })
+		if cause, ok := errors.AsType[table.JoinError](err); ok {
+			return RowsError{JoinError: cause}
+		}
+		return err
+	}
+	if options.From != "" {
+		return join(options.From, nil)
 	}
 	var seen contents
-	err := join(options.From, &seen)
-	if errors.As(err, new(table.JoinError)) && options.From == "" && !seen.printed && seen.mostFiles == 1 {
-		// If that fails too, the user chooses the file by name, and then gets its error.
-		if fileErr := join(anyFile, &contents{}); !errors.As(fileErr, new(table.JoinError)) {
-			return fileErr
-		}
+	err := join("", &seen)
+	refusal, refused := errors.AsType[RowsError](err)
+	if refused && !seen.printed && seen.mostFiles == 1 {
+		err = join("**", nil) // If that is refused too, the user chooses the file by name, and then gets its error.
 	}
-	if cause, ok := errors.AsType[table.JoinError](err); ok && options.From == "" {
-		return RowsError{cause, seen.choices()}
-	} else if ok { // The download may have ended before all units were seen.
-		return RowsError{JoinError: cause}
+	if errors.As(err, new(RowsError)) {
+		return RowsError{refusal.JoinError, seen.choices()}
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (o output) writeRows(trustHeader bool, to Destination) error {
 	return err
 }
 
-// withOutput collects the output in a temporary file, because a table's first bytes depend on all of it.
+// withOutput collects the output in a temporary file, because a table's first bytes depend on all of it. seen is optional.
 func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, from string, seen *contents, write func(output) error) error {
 	return r.withJob(ctx, id, func(s *session) (err error) {
 		if s.job.Units() > maxTableUnits {
@@ -119,7 +119,9 @@ func (r *Reader) withOutput(ctx context.Context, id jobs.JobID, from string, see
 		defer func() { err = errors.Join(err, spool.Close()) }()
 		var size atomic.Int64
 		rows, err := s.fetchAll(ctx, false, func(unit uint64, r *results.Result) error {
-			seen.add(r.Data())
+			if seen != nil {
+				seen.add(r.Data())
+			}
 			if chosen, err := spool.Choose(unit, r.Data()); err != nil {
 				return err
 			} else if size.Add(chosen.Size) > maxTableBytes {

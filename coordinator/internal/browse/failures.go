@@ -42,7 +42,11 @@ type Failure struct {
 }
 
 // failedByStewards lists the first failed units of a job without retries. It pulls no reports.
-func (s *session) failedByStewards(ctx context.Context, run *records.Job, shards []*gridv1.SummaryReply) (failed []numberedUnit, err error) {
+func (r *Reader) failedByStewards(ctx context.Context, s *session, run *records.Job) (failed []numberedUnit, err error) {
+	shards, err := r.shards(*run)
+	if err != nil {
+		return nil, err
+	}
 	for n, shard := range shards {
 		room := maxFailures - len(failed)
 		if shard.GetFailed() == 0 || room == 0 {

@@ -121,16 +121,12 @@ func (r *Reader) search(ctx context.Context, counts Counts, previous *Findings) 
 			f.Inputs = slices.Collect(contents.AllInputs())
 		}
 	}
-	shards, err := r.shards(counts.Job)
-	if err != nil {
-		return nil, err
-	}
 	var failed []numberedUnit
 	switch {
 	case counts.Failing == 0:
 		return f, nil
 	case counts.Retries == 0:
-		failed, err = s.failedByStewards(ctx, &counts.Job, shards)
+		failed, err = r.failedByStewards(ctx, s, &counts.Job)
 	default: // Stewards know only one run each.
 		err = r.withSession(ctx, counts.Job.ID, func(s *session) (err error) {
 			failed, err = r.failedByReports(ctx, s, 0, int(min(counts.Failing, maxFailures)))

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"net/http"
@@ -9,9 +10,8 @@ import (
 	"path"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
+	"idlegrid/agent/program"
 	"idlegrid/jobs"
 )
 
@@ -188,12 +188,7 @@ func (p *Page) refuse(w http.ResponseWriter, l *login, reason string) {
 
 // sentence is an error for people.
 func sentence(err error) string {
-	text := err.Error()
-	first, n := utf8.DecodeRuneInString(text)
-	if n == 0 {
-		return "An unknown error occurred."
-	}
-	return string(unicode.ToUpper(first)) + text[n:] + "."
+	return program.Capitalize(cmp.Or(err.Error(), "an unknown error occurred")) + "."
 }
 
 func (p *Page) render(w http.ResponseWriter, status int, v *view) {

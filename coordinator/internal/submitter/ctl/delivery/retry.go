@@ -82,7 +82,8 @@ func (o *Options) Inherit(con *console.Console, j *job.Job) error {
 		o.Origin = ended.Folder
 	}
 	o.Dir, o.Exports, o.AcceptRisks = earlier.Dir, earlier.Exports, slices.Concat(earlier.AcceptRisks, o.AcceptRisks)
-	if o.Temporary = false; o.Seal == deliver.SealSoon { // The user has given no --seal.
+	o.Temporary = false
+	if o.Seal == deliver.SealSoon { // The user has given no --seal.
 		o.Seal = earlier.Seal
 	}
 	flags := o.folderArguments(j) + ExportArguments(o.exportsFromShell()) + o.sealArgument()
