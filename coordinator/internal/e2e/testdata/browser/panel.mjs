@@ -133,7 +133,11 @@ const expectOutOfDate = async (notice) => {
 await button(page, "Resume").and(page.locator(":enabled")).waitFor();
 await act("hang");
 const stopSent = page.waitForRequest("**/stop");
-await page.evaluate(() => { for (const name of [".go", ".stop"]) document.querySelector("button" + name).click(); });
+await page.evaluate(() => { // in one task, so that no notice disables the buttons in between
+  document.querySelector("button.go").click();
+  for (const until = Date.now() + 5; Date.now() < until;); // Clicks are ordered by their milliseconds.
+  document.querySelector("button.stop").click();
+});
 await stopSent;
 await expectOutOfDate("#hung");
 await act("continue");
